@@ -4,7 +4,7 @@
  */
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { scanTokens } from "#discovery/registry/etcd/scan.ts";
-import { isSealed, type OpenCluster } from "#discovery/rules/cluster.ts";
+import { isComplete, type OpenCluster } from "#discovery/rules/cluster.ts";
 import { EtcdClient } from "#etcd-api/client/etcd-client.ts";
 import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
 import { assert, must } from "#lib/assert.ts";
@@ -276,7 +276,7 @@ async function readSample({ url }: Etcd, prefix: string): Promise<OpenCluster> {
       new Layout(prefix),
     )) {
       const cluster = entry?.state;
-      if (cluster?.kind === "open" && isSealed(cluster)) return cluster;
+      if (cluster?.kind === "open" && isComplete(cluster)) return cluster;
     }
     throw new EnvironmentError("benchmark_failed", `no cluster below ${prefix} is complete`);
   } finally {

@@ -91,7 +91,7 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
       [
         `size=${cluster.size}`,
         `registered=${members.filter(({ isLearner }) => !isLearner).length}`,
-        `sealed=${cluster.isSealed}`,
+        `sealed=${cluster.isComplete}`,
         // This lets doctor warn a member that knows only the domain. It has no date, because extending a token does not
         // change the zone's serial.
         ...(cluster.expires ? [EXPIRING_TXT] : []),
@@ -191,9 +191,9 @@ function chooseClientName(members: readonly PublishedMember[], { origin, taken }
   return { name, addresses, url: `${scheme}://${name}:${port}` };
 }
 
-function chooseTtl({ kind, isSealed }: PublishedCluster): number {
+function chooseTtl({ kind, isComplete }: PublishedCluster): number {
   if (kind === "dns") return DNS_TOKEN_TTL_SECONDS;
-  return isSealed ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
+  return isComplete ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
 }
 
 /** SRV records by service, and then by host and port. */

@@ -3,7 +3,7 @@
  * are absolute and every line has its TTL, so the text means the same in any zone and any importer.
  */
 import { truncate } from "#lib/truncate.ts";
-import { isSealed, type TokenCluster } from "../rules/cluster.ts";
+import { isComplete, type TokenCluster } from "../rules/cluster.ts";
 import { computeHashedLabel } from "../rules/dns-label.ts";
 import { type RRset, toPublishedCluster } from "../rules/dns-records.ts";
 import { DOMAIN_LENGTH_MAX, normalizeDomain } from "../rules/domain-name.ts";
@@ -24,7 +24,7 @@ export function formatZoneFile(cluster: TokenCluster, domain: string, clientPort
     rejectRequest("bad_domain", `zone is ${JSON.stringify(truncate(domain, 80))}`, {
       advice: "expected the domain that members will get as --discovery-srv, such as etcd.example.com",
     });
-  if (!isSealed(cluster))
+  if (!isComplete(cluster))
     rejectRequest(
       "not_complete",
       "some members have not registered yet, so the records would describe a smaller cluster",

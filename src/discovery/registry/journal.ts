@@ -2,8 +2,8 @@
  * Lets zone transfers read the registry as it was at one index, and the tokens that have changed since an earlier one.
  * sqlite/sqlite-journal.ts and etcd/etcd-journal.ts implement it, and docs/internals/registry.md explains the design.
  */
-import type { Token } from "../rules/cluster.ts";
-import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
+import type { Token, TokenRecord } from "../rules/cluster.ts";
+import { isCluster } from "../rules/cluster-rules.ts";
 import { type PublishedCluster, toPublishedCluster } from "../rules/dns-records.ts";
 
 /** A secondary that is more changes behind than this gets the whole zone. */
@@ -44,7 +44,7 @@ export interface RegistryVersion extends RegistryView {
   findChanges(since: number): Promise<RegistryChanges | undefined>;
 }
 
-export function toPublishedOrNothing(state: StoredTokenState): PublishedCluster | undefined {
+export function toPublishedOrNothing(state: TokenRecord | undefined): PublishedCluster | undefined {
   return isCluster(state) ? toPublishedCluster(state) : undefined;
 }
 

@@ -5,7 +5,6 @@
  */
 
 import type { Token, TokenCluster, TokenMember, TokenRecord, Tombstone } from "../rules/cluster.ts";
-import type { StoredTokenState } from "../rules/cluster-rules.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import type { ChangeListeners } from "./change-listeners.ts";
 import type { RegistryVersion } from "./journal.ts";
@@ -31,7 +30,7 @@ export interface StatePage {
 export type ReadEvictable = (network: string, count: number) => Promise<StatePage | undefined>;
 
 export interface TokenRead {
-  readonly state: StoredTokenState;
+  readonly state: TokenRecord | undefined;
   /** `state` includes the token's events up to this index, and every later event gets a higher one. */
   readonly index: number;
 }
@@ -56,7 +55,7 @@ export interface Decision<T> {
  * Decides on a change to a token's stored state, or throws a rejection. It runs again after a conflict, and only its
  * last run counts.
  */
-export type Decide<T> = (state: StoredTokenState, nextIndex: number) => Decision<T>;
+export type Decide<T> = (state: TokenRecord | undefined, nextIndex: number) => Decision<T>;
 
 export interface UpdateOptions {
   /** Whether the token was just minted, so that nobody knows it unless the update succeeds. */

@@ -4,7 +4,7 @@ import { must } from "#lib/assert.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { type AdviceOptions, EnvironmentError, formatProblem, getErrorMessage } from "#lib/errors.ts";
 import type { TokenCluster, TokenRecord } from "../rules/cluster.ts";
-import { getCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
+import { getCluster } from "../rules/cluster-rules.ts";
 
 /** A change to one token. A new cluster has no `before`. */
 export interface StoreChange {
@@ -14,7 +14,7 @@ export interface StoreChange {
   readonly createdIndex: number;
 }
 
-export function toStoreChange(old: StoredTokenState, after: TokenRecord): StoreChange {
+export function toStoreChange(old: TokenRecord | undefined, after: TokenRecord): StoreChange {
   const before = getCluster(old);
   const { createdIndex } = must(getCluster(after) ?? before, () => "a tombstone must replace a cluster");
   return { before, after, createdIndex };

@@ -5,9 +5,9 @@
 
 import { ANNOUNCEMENT_TTL_MS } from "#discovery-api/signed/messages.ts";
 import { isCoveredBy, isFault, SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
-import type { StoredTokenState } from "../rules/cluster-rules.ts";
+import type { TokenRecord } from "../rules/cluster.ts";
+import { assessTokenHealth } from "../rules/current-members.ts";
 import type { Amounts } from "../rules/footprint.ts";
-import { assessTokenHealth } from "../rules/signed/current-members.ts";
 import { getStoredReport, listAnnouncements } from "../rules/signed/stored-messages.ts";
 
 const NOTHING: Readonly<Amounts> = {
@@ -90,7 +90,7 @@ export interface HealthCourse {
 }
 
 /** Returns undefined for a token without a health, such as an open token. */
-export function predictHealth(state: StoredTokenState): HealthCourse | undefined {
+export function predictHealth(state: TokenRecord | undefined): HealthCourse | undefined {
   if (state?.kind !== "signed") return undefined;
   const report = getStoredReport(state);
   const faults = listAnnouncements(state, 0).filter((each) => isFault(each) && !isCoveredBy(report, each));

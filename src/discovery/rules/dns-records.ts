@@ -5,15 +5,15 @@
 
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { listUnhealthyMembers } from "#discovery-api/signed/reported-health.ts";
-import { isPermanent, isSealed, type TokenCluster } from "./cluster.ts";
-import { getWantedSize, hasReported, listCurrentMembers } from "./signed/current-members.ts";
+import { isComplete, isPermanent, type TokenCluster } from "./cluster.ts";
+import { getWantedSize, hasReported, listCurrentMembers } from "./current-members.ts";
 import { getStoredReport } from "./signed/stored-messages.ts";
 
 /** Everything that a cluster's records depend on. It has no times, so its JSON only changes if DNS may change. */
 export interface PublishedCluster extends Pick<TokenCluster, "token" | "kind" | "settings"> {
   /** The number of voting members that the cluster wants. */
   readonly size: number;
-  readonly isSealed: boolean;
+  readonly isComplete: boolean;
   /** Whether it is an open token that expires. A signed token lasts as long as its cluster. */
   readonly expires: boolean;
   readonly hasReported: boolean;
@@ -28,7 +28,7 @@ export function toPublishedCluster(cluster: TokenCluster): PublishedCluster {
     kind: cluster.kind,
     settings: cluster.settings,
     size: getWantedSize(cluster),
-    isSealed: isSealed(cluster),
+    isComplete: isComplete(cluster),
     expires: cluster.kind === "open" && !isPermanent(cluster),
     hasReported: hasReported(cluster),
     members: listCurrentMembers(cluster),

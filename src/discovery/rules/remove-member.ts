@@ -1,5 +1,5 @@
 /** The rule for deleting a registration. Pure. */
-import { isSealed, type MemberId, type OpenCluster, type TokenMember } from "./cluster.ts";
+import { isComplete, type MemberId, type OpenCluster, type TokenMember } from "./cluster.ts";
 import { describeMemberByName } from "./conflicts.ts";
 import { rejectRequest } from "./rejection.ts";
 import type { Moment } from "./rule-inputs.ts";
@@ -23,7 +23,7 @@ export function removeMember(
       "member_unknown",
       `this cluster has no member ${id}: it has ${cluster.members.length} registered`,
     );
-  if (isSealed(cluster))
+  if (isComplete(cluster))
     rejectRequest(
       "sealed",
       `cannot delete ${describeMemberByName(member)} because the cluster is complete (${cluster.size} of ${cluster.size})`,

@@ -1,7 +1,7 @@
 /** The console's search, in which every word must occur in a token's hash, its fields or its members' names. */
 import type { TokenCluster } from "./cluster.ts";
+import { listCurrentMembers } from "./current-members.ts";
 import { hashToken } from "./hash-token.ts";
-import { listCurrentMembers } from "./signed/current-members.ts";
 
 const FIELD = /^(?:label|key|domain|from|member):./;
 /** The search ignores the rest of a longer name, because SQLite stores the text beside the record. */

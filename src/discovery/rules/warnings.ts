@@ -5,12 +5,12 @@
 
 import { plural } from "#lib/plural.ts";
 import { getQuorum } from "#lib/quorum.ts";
-import { isSealed, listRegisteredVoters, type TokenCluster, type TokenMember } from "./cluster.ts";
+import { isComplete, listRegisteredVoters, type TokenCluster, type TokenMember } from "./cluster.ts";
+import { getWantedSize, hasReported, listCurrentVoters } from "./current-members.ts";
 import { isInOwnDomain } from "./dns-token.ts";
 import { getCustomLabel, isHostLabel, isWithin } from "./domain-name.ts";
 import { formatAuthority, isLocalOnly, type PeerUrl, parseKnownUrls } from "./peer-url.ts";
 import type { Rules } from "./rule-inputs.ts";
-import { getWantedSize, hasReported, listCurrentVoters } from "./signed/current-members.ts";
 import { listProtection } from "./signed/list-protection.ts";
 import { getStoredReport } from "./signed/stored-messages.ts";
 
@@ -133,7 +133,7 @@ function findSchemeWarnings(cluster: TokenCluster, voters: readonly Voter[]): st
   );
   // The service never sees the certificates, so this is only a reminder. It is shown only while the cluster is forming,
   // because a healthy cluster could otherwise never get rid of it. Derived certificates always contain the addresses.
-  const isForming = !isSealed(cluster) && !hasReported(cluster);
+  const isForming = !isComplete(cluster) && !hasReported(cluster);
   if (addresses.length > 0 && isForming && !listProtection(cluster, "peer").has("derived"))
     warnings.push(
       `${describeAdvertisers(addresses)} IP addresses with https: each peer certificate needs its IP address as a subject alternative name`,

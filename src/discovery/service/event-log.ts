@@ -11,11 +11,11 @@ import { truncate } from "#lib/truncate.ts";
 import { type Counts, toDurationClass } from "../rules/activity.ts";
 import type { Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
+import { getWantedSize } from "../rules/current-members.ts";
 import type { EditedMember } from "../rules/dns-token.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { Caller } from "../rules/requests.ts";
 import type { TokenSettings } from "../rules/settings.ts";
-import { getWantedSize } from "../rules/signed/current-members.ts";
 import { getStoredReport } from "../rules/signed/stored-messages.ts";
 
 export type TokenEvent =

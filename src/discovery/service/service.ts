@@ -16,7 +16,7 @@ import type { HealthCounts } from "../registry/usage.ts";
 import {
   type DnsCluster,
   type FoundingCluster,
-  isSealed,
+  isComplete,
   type MemberId,
   type OpenCluster,
   type SignedCluster,
@@ -35,6 +35,7 @@ import {
   toDeletionTombstone,
 } from "../rules/cluster-rules.ts";
 import { createCluster, createCustomCluster, restoreDnsToken } from "../rules/create-cluster.ts";
+import { hasReported } from "../rules/current-members.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
 import {
   type EditedList,
@@ -59,7 +60,6 @@ import type {
 import type { Rules } from "../rules/rule-inputs.ts";
 import { acceptMessage, isReportDue, toRegisterRequest } from "../rules/signed/accept-message.ts";
 import { checkRecipient } from "../rules/signed/check-recipient.ts";
-import { hasReported } from "../rules/signed/current-members.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import { ActivityRecorder } from "./activity-recorder.ts";
 import type { DiscoveryOptions } from "./discovery-options.ts";
@@ -310,7 +310,7 @@ export class Discovery {
   async confirm(token: Token, id: MemberId, waitIndex: number): Promise<Updated<TokenMember | undefined>> {
     // A cached confirmation is only final once the token is complete. Before that, another front end may have undone it.
     const found = await this.tokens.find(token, "watched");
-    if (found.type === "live" && isSealed(found.cluster)) {
+    if (found.type === "live" && isComplete(found.cluster)) {
       const known = confirmFounder(found.cluster, id, waitIndex);
       if (known?.cluster === found.cluster) return { result: known.member, index: found.index };
     }

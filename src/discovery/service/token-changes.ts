@@ -5,14 +5,13 @@
 import { RefusedError } from "#lib/errors.ts";
 import type { ExpiryClock } from "#lib/expiry-clock.ts";
 import type { Decision, Registry, Updated } from "../registry/registry.ts";
-import type { Token, TokenCluster } from "../rules/cluster.ts";
+import type { Token, TokenCluster, TokenRecord } from "../rules/cluster.ts";
 import {
   applyExpiry,
   getCluster,
   isCluster,
   isExpired,
   type RuleOutcome,
-  type StoredTokenState,
   toTombstoneAt,
 } from "../rules/cluster-rules.ts";
 import { formatRefusal, toRefusedRegistration } from "../rules/refused-registrations.ts";
@@ -44,7 +43,7 @@ export interface ChangeOutcome extends RuleOutcome, Pick<Decision<unknown>, "reg
 }
 
 /** Gets the state with expiry applied. It may run several times (see `Decide`), so it must have no side effects. */
-type Rule<T> = (state: StoredTokenState, moment: Moment) => T;
+type Rule<T> = (state: TokenRecord | undefined, moment: Moment) => T;
 
 export interface TokenChangesOptions {
   readonly registry: Registry;
@@ -87,7 +86,7 @@ export class TokenChanges {
   #decide<T extends ChangeOutcome>(
     rule: Rule<T>,
     reservation: StorageReservation,
-    stored: StoredTokenState,
+    stored: TokenRecord | undefined,
     nextIndex: number,
   ): Decision<{ outcome: T; change?: TokenChange }> {
     const { rules, clock } = this.#options;

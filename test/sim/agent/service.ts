@@ -1,10 +1,10 @@
 /** The discovery service: its real rules, behind a front end that may lie. */
 
 import type { SignedTokenCalls } from "#agent/token/token-reader.ts";
-import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import type { TokenRecord } from "#discovery/rules/cluster.ts";
+import { assessTokenHealth } from "#discovery/rules/current-members.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
-import { assessTokenHealth } from "#discovery/rules/signed/current-members.ts";
 import { getStoredReport } from "#discovery/rules/signed/stored-messages.ts";
 import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import type { Verified, VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
@@ -58,14 +58,14 @@ const AUTHENTIC_LIES: readonly Lie[] = [
 
 export class Service {
   /** The whole registry. */
-  state: StoredTokenState;
+  state: TokenRecord | undefined;
   isDown = false;
   /** Each response picks one of these at random. Undefined stands for an honest response. */
   lies: readonly (Lie | undefined)[] = [undefined];
   /** Whether the service has neither lied nor lost anything so far. */
   isHonest = true;
   readonly possibleLies: readonly Lie[];
-  readonly history: StoredTokenState[] = [];
+  readonly history: (TokenRecord | undefined)[] = [];
   reportCount = 0;
   readonly key: SignedTokenCalls["key"];
   readonly #world: World;
@@ -100,7 +100,7 @@ export class Service {
   }
 
   /** Loses the registry, or goes back to an earlier one. */
-  reset(state?: StoredTokenState): void {
+  reset(state?: TokenRecord): void {
     this.state = state;
     this.isHonest = false;
   }

@@ -1,7 +1,7 @@
 /** Checks every commit in the simulated etcd, and every response, against what clients have been told before. */
 
 import { getEntryCluster, parseEntry } from "#discovery/registry/etcd/token-entry.ts";
-import { isSealed, type OpenCluster, type Token } from "#discovery/rules/cluster.ts";
+import { isComplete, type OpenCluster, type Token } from "#discovery/rules/cluster.ts";
 import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import type { StoredRegistration } from "#discovery/service/service.ts";
@@ -113,7 +113,7 @@ export class Ledger {
    */
   onRead(token: Token, found: TokenLookup, floor: number, hadOutage: boolean): void {
     if (found.type === "unknown") return;
-    const mayBeCached = hadOutage && found.type === "live" && isSealed(found.cluster);
+    const mayBeCached = hadOutage && found.type === "live" && isComplete(found.cluster);
     check(
       found.index >= floor || mayBeCached,
       "reads-never-stale",

@@ -6,11 +6,11 @@
 import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert";
 import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import { FORMAT, parseEntry } from "#discovery/registry/etcd/token-entry.ts";
-import type { TokenCluster } from "#discovery/rules/cluster.ts";
-import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import type { TokenCluster, TokenRecord } from "#discovery/rules/cluster.ts";
+import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { assessTokenHealth, buildInitialClusterValue } from "#discovery/rules/current-members.ts";
 import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
-import { assessTokenHealth, buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
 import { getSignedMessages } from "#discovery/rules/signed/stored-messages.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import { ANNOUNCEMENT_KINDS } from "#discovery-api/signed/messages.ts";
@@ -40,7 +40,7 @@ const CALLER = { from: "10.0.0.1" };
 export function fuzzSigned(seed: number): Promise<number> {
   const random = new Random(seed);
   for (let count = 0; count < TOKENS; count += 1) {
-    let state: StoredTokenState;
+    let state: TokenRecord | undefined;
     for (let step = 1; step <= MESSAGES; step += 1) {
       const signed = KEY.sign(drawMessage(random, step));
       const body = damageEnvelope(random, JSON.stringify(signed));

@@ -18,9 +18,9 @@ import { formatZoneFile } from "#discovery/dns/zone-file.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
 import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
-import { isSealed, listRegisteredVoters, type Token } from "#discovery/rules/cluster.ts";
+import { isComplete, listRegisteredVoters, type Token } from "#discovery/rules/cluster.ts";
+import { getWantedSize } from "#discovery/rules/current-members.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
-import { getWantedSize } from "#discovery/rules/signed/current-members.ts";
 import { v3NameToToken } from "#discovery/rules/v3-name.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
@@ -105,7 +105,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
             JSON.stringify((await secondRegistry.read(cluster.token, "current")).state),
             JSON.stringify(cluster),
           );
-        assert.equal(isSealed(cluster), cluster.members.length >= getWantedSize(cluster));
+        assert.equal(isComplete(cluster), cluster.members.length >= getWantedSize(cluster));
         const voters = cluster.kind === "dns" ? cluster.members : listRegisteredVoters(cluster);
         const names = voters.map((member) => member.name);
         assert.deepEqual([...new Set(names)], names);

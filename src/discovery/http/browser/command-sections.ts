@@ -1,7 +1,7 @@
 /** The parts of a token's page that offer commands: start the members, use the cluster, and query DNS. */
 
 import { html } from "hono/html";
-import { isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { isComplete, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { copyable, formatMessageHtml, type Markup, type Tab, tabs } from "#net/web/components.ts";
@@ -78,7 +78,7 @@ function toElementId(label: string): string {
 
 /** Returns the next steps once all members are known. */
 export function renderUseSection(cluster: TokenCluster, context: CommandContext): Markup | undefined {
-  if (!isSealed(cluster)) return undefined;
+  if (!isComplete(cluster)) return undefined;
   if (cluster.kind === "signed") return renderClientCommands(cluster, context);
   const known = listKnownMembers(cluster, context.defaultClientPort).slice(0, ENDPOINTS_MAX);
   // The certificates of a cluster that booted from DNS usually have its members' names, and not their addresses.

@@ -3,8 +3,8 @@
  * cluster both use this plan, because members register no client URLs. Pure.
  */
 import type { FoundingCluster, Scheme, TokenCluster } from "#discovery/rules/cluster.ts";
+import { getWantedSize, listCurrentVoters } from "#discovery/rules/current-members.ts";
 import { parseKnownUrls } from "#discovery/rules/peer-url.ts";
-import { getWantedSize, listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 
 export interface PlannedMember {

@@ -2,7 +2,7 @@
 
 import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
-import { listCurrentMembers } from "#discovery/rules/signed/current-members.ts";
+import { listCurrentMembers } from "#discovery/rules/current-members.ts";
 import { listProtection } from "#discovery/rules/signed/list-protection.ts";
 import { SIDES, type Side } from "#discovery-api/signed/protection.ts";
 import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#discovery-api/signed/secret-flags.ts";

@@ -1,14 +1,14 @@
 /** The list of tokens, with its search and filters. */
 
 import { html } from "hono/html";
-import { isSealed, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
-import { hashToken } from "#discovery/rules/hash-token.ts";
+import { isComplete, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
 import {
   assessTokenHealth,
   getWantedSize,
   hasFoundingEnded,
   listCurrentVoters,
-} from "#discovery/rules/signed/current-members.ts";
+} from "#discovery/rules/current-members.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import { describeRoles } from "#discovery-api/messages/describe-roles.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -149,7 +149,7 @@ export function renderStatusBadge(cluster: TokenCluster, now: number): Markup {
   if (cluster.kind === "signed") return badge("pending", "Waiting for founders");
   if (kind === "incomplete") return badge("warning", "Incomplete");
   if (cluster.kind === "dns") return badge("good", "In DNS");
-  return isSealed(cluster) ? badge("good", "Complete") : badge("pending", "Waiting");
+  return isComplete(cluster) ? badge("good", "Complete") : badge("pending", "Waiting");
 }
 
 function renderTable(view: ListView): Markup {

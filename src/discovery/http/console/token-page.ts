@@ -3,18 +3,14 @@
 import { html } from "hono/html";
 import {
   getExpiry,
+  isComplete,
   isPermanent,
-  isSealed,
   listProxies,
   type TokenCluster,
 } from "#discovery/rules/cluster.ts";
+import { assessTokenHealth, hasReported, listCurrentMembers } from "#discovery/rules/current-members.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
-import {
-  assessTokenHealth,
-  hasReported,
-  listCurrentMembers,
-} from "#discovery/rules/signed/current-members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
@@ -128,7 +124,7 @@ function describeDeletion(cluster: TokenCluster): Markup | string {
     return html`<b>This token is permanent.</b> ${formatMessageHtml(PERMANENT_DELETION_RISK)}`;
   if (hasReported(cluster))
     return "The cluster keeps running, but machines can no longer join it through this token.";
-  return isSealed(cluster)
+  return isComplete(cluster)
     ? "A cluster that has formed from the discovery URL keeps running."
     : "Members that are still waiting will fail to start.";
 }

@@ -1,6 +1,6 @@
 /** The usage of a registry in etcd. A front end counts the tokens after its start, and then follows the watch. */
 
-import { isSealed } from "#discovery/rules/cluster.ts";
+import { isComplete } from "#discovery/rules/cluster.ts";
 import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import type { StoreStats } from "../store.ts";
@@ -89,7 +89,7 @@ export class EtcdUsage implements Usage, History {
     this.health.add(predictHealth(cluster), sign);
     this.#stats = {
       clusters: stats.clusters + (cluster === undefined ? 0 : sign),
-      complete: stats.complete + (cluster !== undefined && isSealed(cluster) ? sign : 0),
+      complete: stats.complete + (cluster !== undefined && isComplete(cluster) ? sign : 0),
       members: stats.members + sign * (cluster?.members.length ?? 0),
       bytes: stats.bytes + sign * bytes,
     };

@@ -1,7 +1,7 @@
 /** The keys of a registry below its prefix. docs/internals/registry.md explains the design. */
 
-import { getExpiry, type Token } from "#discovery/rules/cluster.ts";
-import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { getExpiry, type Token, type TokenRecord } from "#discovery/rules/cluster.ts";
+import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { labelToKey, tokenToKey } from "#discovery/rules/dns-label.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { type KeySpan, type KeyspacePair, prefixSpan, type TxnOperation } from "#etcd-api/client/keyspace.ts";
@@ -93,7 +93,7 @@ export class Layout {
   }
 
   /** Returns the keys that point to a token in this state. Their value is the token. */
-  listPointers(state: StoredTokenState): readonly string[] {
+  listPointers(state: TokenRecord | undefined): readonly string[] {
     if (state === undefined) return [];
     const byKey = state.idempotencyHash === undefined ? [] : [this.idempotencyKey(state.idempotencyHash)];
     if (!isCluster(state)) return [...byKey, this.dueKey("forget", state.forgetAt) + state.token];

@@ -4,8 +4,8 @@
  */
 
 import type { Logger } from "pino";
-import type { Token, TokenMember } from "#discovery/rules/cluster.ts";
-import { markResponseLost, markResponseSent, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import type { Token, TokenMember, TokenRecord } from "#discovery/rules/cluster.ts";
+import { markResponseLost, markResponseSent } from "#discovery/rules/cluster-rules.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { TxnCondition } from "#etcd-api/client/keyspace.ts";
@@ -173,9 +173,9 @@ function setPhase(updates: readonly PendingUpdate[], phase: PendingUpdate["phase
  */
 function decideAll(
   updates: readonly PendingUpdate[],
-  stored: StoredTokenState,
+  stored: TokenRecord | undefined,
   lastIndex: number,
-): { state: StoredTokenState; index: number; answers: ((index: number) => void)[] } {
+): { state: TokenRecord | undefined; index: number; answers: ((index: number) => void)[] } {
   let state = stored;
   let index = lastIndex;
   const answers = updates.map(({ decide, reject }) => {

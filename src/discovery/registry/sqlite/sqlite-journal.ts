@@ -3,8 +3,7 @@
  * token's state at an earlier index is therefore in its first row since then, and without a row it has not changed.
  */
 import type Database from "better-sqlite3";
-import type { Token } from "#discovery/rules/cluster.ts";
-import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import type { Token, TokenRecord } from "#discovery/rules/cluster.ts";
 import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
@@ -28,7 +27,7 @@ const BATCH_BYTES = 32;
 const PAGE_ROWS = 1000;
 
 interface CurrentState extends Pick<Registry, "stats" | "findDomainOwner"> {
-  load(token: Token, onDamaged: OnDamaged): StoredTokenState;
+  load(token: Token, onDamaged: OnDamaged): TokenRecord | undefined;
   readPage(query: { cursor: string }, onDamaged: OnDamaged): Promise<ClusterPage>;
 }
 
@@ -170,7 +169,7 @@ export class SqliteJournal {
   }
 }
 
-function serialize(state: StoredTokenState): string | null {
+function serialize(state: TokenRecord | undefined): string | null {
   const published = toPublishedOrNothing(state);
   return published === undefined ? null : JSON.stringify(published);
 }

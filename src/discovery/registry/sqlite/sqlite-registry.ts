@@ -10,7 +10,7 @@ import { LRUCache } from "lru-cache";
 import type { Logger } from "pino";
 import { planMemory } from "#discovery/config/memory-plan.ts";
 import type { Token, TokenCluster, TokenRecord, Tombstone } from "#discovery/rules/cluster.ts";
-import { getCluster, isCluster, isExpired, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { getCluster, isCluster, isExpired } from "#discovery/rules/cluster-rules.ts";
 import { rejectTakenDomain } from "#discovery/rules/create-cluster.ts";
 import { labelToKey, tokenToKey } from "#discovery/rules/dns-label.ts";
 import { estimateBytes } from "#discovery/rules/footprint.ts";
@@ -133,7 +133,7 @@ export class SqliteRegistry implements Registry {
 
   /** A registration needs nothing special, because no other front end could receive the member's retry. */
   async update<T>(token: Token, decide: Decide<T>, options?: UpdateOptions): Promise<Updated<T>> {
-    let state: StoredTokenState;
+    let state: TokenRecord | undefined;
     if (options?.isNew !== true) state = this.#findPending(token)?.after ?? this.load(token);
     let result: T;
     try {
@@ -163,7 +163,7 @@ export class SqliteRegistry implements Registry {
    * Rejects a cluster whose idempotency key or domain belongs to another stored token.
    * @returns another token's pending change that claims one of them. Decide again once it is stored.
    */
-  #checkClaims(state: StoredTokenState): PendingChange | undefined {
+  #checkClaims(state: TokenRecord | undefined): PendingChange | undefined {
     if (!isCluster(state)) return undefined;
     const { token, idempotencyHash: hash } = state;
     const { domain } = state.settings;
@@ -292,7 +292,7 @@ export class SqliteRegistry implements Registry {
   }
 
   /** Returns a token's durable state. @throws StoreError record_damaged, unless there is an `onDamaged`. */
-  load(token: Token, onDamaged?: OnDamaged): StoredTokenState {
+  load(token: Token, onDamaged?: OnDamaged): TokenRecord | undefined {
     const cached = this.#cache.get(token);
     if (cached !== undefined) return cached;
     const row = withRegistryErrors(this.#db.name, () => this.#sql.recordByKey.get(tokenToKey(token)));

@@ -13,8 +13,8 @@ import { isFault } from "#discovery-api/signed/reported-health.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { SignedCluster } from "../cluster.ts";
 import type { RuleOutcome, SignedMoment } from "../cluster-rules.ts";
+import { getWantedSize } from "../current-members.ts";
 import type { Rules } from "../rule-inputs.ts";
-import { getWantedSize } from "./current-members.ts";
 import { readStoredMessage } from "./stored-messages.ts";
 
 /**

@@ -14,18 +14,25 @@ import {
 import { listUnhealthyMembers, REPORT_INTERVAL_MS } from "#discovery-api/signed/reported-health.ts";
 import { isSameFounder, reachesMajority, supersedes } from "#discovery-api/signed/supersedes.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import { isSealed, type SignedCluster, type Token, type TokenCluster, type Tombstone } from "../cluster.ts";
+import {
+  isComplete,
+  type SignedCluster,
+  type Token,
+  type TokenCluster,
+  type TokenRecord,
+  type Tombstone,
+} from "../cluster.ts";
 import {
   isCluster,
   type RuleOutcome,
   registerMember,
   rejectMissingToken,
   type SignedMoment,
-  type StoredTokenState,
   toDeletionTombstone,
   VALUES_LENGTH_MAX,
 } from "../cluster-rules.ts";
 import { buildFoundingFields, checkSize } from "../create-cluster.ts";
+import { getWantedSize } from "../current-members.ts";
 import { checkDomain } from "../domain-name.ts";
 import { computeDiscoveryMemberId } from "../member-id.ts";
 import { parsePeerUrl } from "../peer-url.ts";
@@ -33,7 +40,6 @@ import { rejectRequest } from "../rejection.ts";
 import type { RegisterRequest, SignedRequest } from "../requests.ts";
 import type { Rules } from "../rule-inputs.ts";
 import { acceptAnnouncement, dropExpired } from "./accept-announcement.ts";
-import { getWantedSize } from "./current-members.ts";
 import { getStoredDescriptor, getStoredReport, readStoredMessage } from "./stored-messages.ts";
 
 /** A report may exceed `--max-size` by this many members, because a replacement can join before the old member leaves. */
@@ -57,7 +63,7 @@ export function isReportDue(
  */
 export function acceptMessage(
   rules: Rules,
-  state: StoredTokenState,
+  state: TokenRecord | undefined,
   request: SignedRequest,
   moment: SignedMoment,
 ): RuleOutcome {
@@ -163,7 +169,7 @@ function acceptRegistration(
   moment: SignedMoment,
 ): RuleOutcome {
   const descriptor = getStoredDescriptor(cluster);
-  if (descriptor === undefined || isSealed(cluster)) return { state: cluster };
+  if (descriptor === undefined || isComplete(cluster)) return { state: cluster };
   const stored = cluster.signed.registrations.map((each) => readStoredMessage("registration", each));
   // Check for a replay first, so that a replayed message does not even leave a refusal on the token.
   if (stored.some((each) => supersedes(each, message))) return { state: cluster };
@@ -177,7 +183,7 @@ function acceptRegistration(
   const members = cluster.members.filter((_, rank) => rank !== oldRank);
   const plan = registerMember({ ...cluster, members }, toRegisterRequest(message, from), moment);
   // A founder that has registered at the same time as the others has not called them yet. It does so and tries again.
-  if (isSealed(plan.cluster) && !reachesMajority(message.reached ?? cluster.size, cluster.size))
+  if (isComplete(plan.cluster) && !reachesMajority(message.reached ?? cluster.size, cluster.size))
     return { state: cluster };
   const registrations = cluster.signed.registrations
     .filter((_, rank) => rank !== oldRank)

@@ -6,8 +6,8 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { RefusedError } from "#lib/errors.ts";
-import type { TokenCluster } from "../cluster.ts";
-import { isCluster, type StoredTokenState } from "../cluster-rules.ts";
+import type { TokenCluster, TokenRecord } from "../cluster.ts";
+import { isCluster } from "../cluster-rules.ts";
 import type { SignedRequest } from "../requests.ts";
 import { getStoredDescriptor, getStoredReport } from "./stored-messages.ts";
 
@@ -26,7 +26,7 @@ export function getChallenge(cluster: TokenCluster | undefined, publicUrl = ""):
  * @param state The token's state, with expiry applied.
  * @throws RefusedError report_stale if the signer should read the token again, or bad_signature for a deletion.
  */
-export function checkRecipient(state: StoredTokenState, { message, publicUrl }: SignedRequest): void {
+export function checkRecipient(state: TokenRecord | undefined, { message, publicUrl }: SignedRequest): void {
   const { purpose, to } = message;
   if (to === undefined) return;
   const cluster = state?.kind === "signed" ? state : undefined;

@@ -1,7 +1,7 @@
 /** Lists the protection that a signed token's members have reported for their ports. Pure. */
 import type { Protection, ProtectionLevel, Side } from "#discovery-api/signed/protection.ts";
 import type { TokenCluster } from "../cluster.ts";
-import { listCurrentMembers } from "./current-members.ts";
+import { listCurrentMembers } from "../current-members.ts";
 import { getSignedMessages, getStoredReport, readStoredMessage } from "./stored-messages.ts";
 
 /**

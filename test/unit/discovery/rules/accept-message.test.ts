@@ -3,17 +3,17 @@
  * service.
  */
 import { expect, test } from "vitest";
-import type { SignedCluster } from "#discovery/rules/cluster.ts";
-import { applyExpiry, type RuleOutcome, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
-import type { Rules } from "#discovery/rules/rule-inputs.ts";
-import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
+import type { SignedCluster, TokenRecord } from "#discovery/rules/cluster.ts";
+import { applyExpiry, type RuleOutcome } from "#discovery/rules/cluster-rules.ts";
 import {
   buildInitialClusterValue,
   countVacancies,
   findClusterId,
   listCurrentMembers,
-} from "#discovery/rules/signed/current-members.ts";
+} from "#discovery/rules/current-members.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import type { Rules } from "#discovery/rules/rule-inputs.ts";
+import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";
 import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
@@ -38,7 +38,7 @@ const from = "10.0.0.1";
 class SignedToken {
   now = NOW;
   rules: Rules;
-  state: StoredTokenState;
+  state: TokenRecord | undefined;
   #index = 2;
 
   constructor(changes: Partial<Rules> = {}) {

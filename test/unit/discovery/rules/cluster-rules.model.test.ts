@@ -1,11 +1,16 @@
 /** Compares the rules with a simple reference model, on random requests. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { isSealed, listRegisteredVoters, type MemberId, type OpenCluster } from "#discovery/rules/cluster.ts";
+import {
+  isComplete,
+  listRegisteredVoters,
+  type MemberId,
+  type OpenCluster,
+} from "#discovery/rules/cluster.ts";
 import { confirmFounder, registerMember } from "#discovery/rules/cluster-rules.ts";
+import { buildInitialClusterValue } from "#discovery/rules/current-members.ts";
 import { findPollResult } from "#discovery/rules/poll-result.ts";
 import { removeMember } from "#discovery/rules/remove-member.ts";
-import { buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { NOW, newCluster, request } from "../support/make.ts";
@@ -100,7 +105,7 @@ function checkInvariants(cluster: OpenCluster, model: Model): void {
   expect(indexes).toEqual(model.nodes.map((node) => node.index));
   expect(indexes).toEqual(indexes.toSorted((a, b) => a - b));
   expect(new Set(cluster.members.map(({ id }) => id)).size).toBe(indexes.length);
-  expect(isSealed(cluster)).toBe(model.sealed);
+  expect(isComplete(cluster)).toBe(model.sealed);
   expect(cluster.members.map(({ answered }) => answered)).toEqual(
     model.nodes.map(({ answered }) => answered),
   );
@@ -204,7 +209,7 @@ test("a client that reads and then long-polls ends up with exactly the current m
             continue;
           }
           const n = events.next().value;
-          if (n === undefined || isSealed(cluster)) continue;
+          if (n === undefined || isComplete(cluster)) continue;
           // A registered node is deleted, and any other node registers.
           const present = cluster.members.some(({ id }) => id === toMemberId(n));
           const moment = { now: NOW, nextIndex: index + 1 };

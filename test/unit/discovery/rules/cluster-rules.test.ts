@@ -2,7 +2,7 @@
 import { describe, expect, expectTypeOf, test } from "vitest";
 import {
   type DnsCluster,
-  isSealed,
+  isComplete,
   isTokenRecord,
   type MemberId,
   type OpenCluster,
@@ -21,10 +21,10 @@ import {
   VALUES_LENGTH_MAX,
 } from "#discovery/rules/cluster-rules.ts";
 import { createCustomCluster } from "#discovery/rules/create-cluster.ts";
+import { buildInitialClusterValue } from "#discovery/rules/current-members.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { REMOVALS_MAX, removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
-import { buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
 import {
   BASE_URL,
   catchRejection,
@@ -127,7 +127,7 @@ describe("the members of a new DNS token", () => {
   });
 
   test("complete the token", () => {
-    expect(isSealed(newDnsCluster(listed))).toBe(true);
+    expect(isComplete(newDnsCluster(listed))).toBe(true);
   });
 
   test("cannot register, which the compiler checks", () => {
@@ -215,7 +215,7 @@ describe("a custom token", () => {
 describe("registering", () => {
   test("ranks members in order of creation, and the last member completes the token", () => {
     const two = withRegistrations(newCluster(3), request(1), request(2));
-    expect(isSealed(two)).toBe(false);
+    expect(isComplete(two)).toBe(false);
     expect(buildInitialClusterValue(two)).toBeUndefined();
     const third = register(two, request(3));
     expect(third).toMatchObject({ created: true, rank: 2, role: "member" });
@@ -414,7 +414,7 @@ describe("a new registration", () => {
     const requests = [1, 2, 3].map((n) =>
       request(n, { value: `m${n}=http://127.0.0.1:238${n}`, from: n === 1 ? "::1" : "127.0.0.1" }),
     );
-    expect(isSealed(withRegistrations(newCluster(3), ...requests))).toBe(true);
+    expect(isComplete(withRegistrations(newCluster(3), ...requests))).toBe(true);
   });
 
   test("is accepted for a loopback URL beside a member with a host name on the same machine", () => {
@@ -424,7 +424,7 @@ describe("a new registration", () => {
       request(1, { value: "m1=http://node1.example:2380", from }),
       request(2, { value: "m2=http://127.0.0.2:2380", from }),
     );
-    expect(isSealed(cluster)).toBe(true);
+    expect(isComplete(cluster)).toBe(true);
   });
 
   test("is rejected for the default peer URL from a second machine, which yields the same id", () => {

@@ -6,9 +6,9 @@ import type {
   OpenCluster,
   SignedCluster,
   Token,
-  TokenCluster,
+  TokenCluster,TokenRecord 
 } from "#discovery/rules/cluster.ts";
-import { registerMember, requireOpen, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { registerMember, requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { createCluster } from "#discovery/rules/create-cluster.ts";
 import { requireEditable } from "#discovery/rules/dns-token.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
@@ -38,7 +38,7 @@ export function newDnsCluster(
   return requireEditable(createCluster(rules(), TOKEN, creation, { now: NOW, nextIndex: 2 }));
 }
 
-export function requireSigned(state: StoredTokenState): SignedCluster {
+export function requireSigned(state: TokenRecord | undefined): SignedCluster {
   if (state?.kind !== "signed") throw new Error(`expected a signed token, but its kind is ${state?.kind}`);
   return state;
 }

@@ -7,25 +7,25 @@ import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
 import {
   type DnsMember,
   type FoundingCluster,
-  isSealed,
+  isComplete,
   listRegisteredVoters,
   type TokenCluster,
-} from "../cluster.ts";
-import { computeDiscoveryMemberId } from "../member-id.ts";
+} from "./cluster.ts";
+import { computeDiscoveryMemberId } from "./member-id.ts";
 import {
   getSignedMessages,
   getStoredDescriptor,
   getStoredReport,
   listAnnouncements,
   readStoredMessage,
-} from "./stored-messages.ts";
+} from "./signed/stored-messages.ts";
 
 /**
  * Returns the cluster with its founders' final member IDs. For a signed token these depend on all registrations, so the
  * stored IDs are provisional.
  */
 export function withFinalIds(cluster: FoundingCluster): FoundingCluster {
-  if (cluster.kind !== "signed" || !isSealed(cluster)) return cluster;
+  if (cluster.kind !== "signed" || !isComplete(cluster)) return cluster;
   const founders = cluster.signed.registrations.map((each) => readStoredMessage("registration", each));
   const token = deriveFoundingToken(cluster.token, founders);
   return {
@@ -80,7 +80,7 @@ export function assessTokenHealth(cluster: TokenCluster, now: number): ReportedV
   if (cluster.kind !== "signed") return undefined;
   const report = getStoredReport(cluster);
   // Include expired announcements here: a fault that has expired without being withdrawn makes the cluster silent.
-  if (report === undefined && !isSealed(cluster) && !listAnnouncements(cluster, 0).some(isFault))
+  if (report === undefined && !isComplete(cluster) && !listAnnouncements(cluster, 0).some(isFault))
     return undefined;
   const reportedAt = cluster.signed.reportedAt ?? 0;
   return judgeReport({ report, reportedAt, announcements: listAnnouncements(cluster, now) }, now);
@@ -90,14 +90,14 @@ export function assessTokenHealth(cluster: TokenCluster, now: number): ReportedV
 export function findClusterId(cluster: TokenCluster): string | undefined {
   if (cluster.kind === "dns") return undefined;
   if (hasReported(cluster)) return getStoredReport(cluster)?.clusterId;
-  if (!isSealed(cluster)) return undefined;
+  if (!isComplete(cluster)) return undefined;
   const founders = listRegisteredVoters(withFinalIds(cluster));
   return formatId(computeClusterId(founders.map(({ id }) => BigInt(`0x${id}`))));
 }
 
 /** Returns the value for `--initial-cluster`, or undefined while the cluster is incomplete. */
 export function buildInitialClusterValue(cluster: TokenCluster): string | undefined {
-  if (!isSealed(cluster)) return undefined;
+  if (!isComplete(cluster)) return undefined;
   const voters = listCurrentVoters(cluster);
   const pairs = voters.flatMap(({ id, name, peerUrls }, at) => {
     // etcd's member API allows names that `--initial-cluster` cannot express.
