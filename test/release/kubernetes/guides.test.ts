@@ -82,11 +82,8 @@ test("the previous release's charts upgrade without losing a write, beside a sub
   );
   await run(node, 'helm install discovery "$PREVIOUS" --set mode=discovery --wait');
   await installPrevious(node, "etcd", 3, `"$PREVIOUS" --set ${CLUSTER_VALUES}`);
-  await run(node, "kubectl exec etcd-0 -- quorate credentials --name app --dir /tmp/app");
-  const files = Object.entries({ "ca.crt": "ca", "tls.crt": "cert", "tls.key": "key" }).map(
-    ([key, file]) => `--from-file ${key}=<(kubectl exec etcd-0 -- cat /tmp/app/${file}.pem)`,
-  );
-  await run(node, `kubectl create secret generic app-etcd ${files.join(" ")}`);
+  const credentials = "kubectl exec etcd-0 -- quorate credentials --name app --format secret";
+  await run(node, `${credentials} | kubectl apply --server-side -f -`);
   await startWriter(node);
   const clusterId = await waitUntilHealthy(node);
   const before = await waitForWrite(node);
@@ -181,16 +178,6 @@ async function installPrevious(
   await run(node, `helm install ${name} ${args} --wait`);
 }
 
-/** Runs an upgrade that the hook must reject, and then the command that Helm's output advises. */
-async function addOwnerAsAdvised(node: KubernetesNode, upgrade: string): Promise<void> {
-  const output = await run(node, `! ${upgrade}`);
-  const advice = /`(kubectl .*patch secret .*?)`/.exec(output)?.[1];
-  await run(
-    node,
-    must(advice, () => `no advice in ${output}`),
-  );
-}
-
 /** The parent's only member keeps every other pod of its release off the only node, which must not stop the hook. */
 async function upgradeSubchart(node: KubernetesNode, lab: Lab): Promise<void> {
   const labelSelector = { matchLabels: { "app.kubernetes.io/instance": "legacy" } };
@@ -209,8 +196,12 @@ async function upgradeSubchart(node: KubernetesNode, lab: Lab): Promise<void> {
   const upgrade = "helm upgrade legacy ./legacy --reset-values --wait";
   expect(await run(node, `! ${upgrade}`)).toContain("fullnameOverride to legacy.");
   const keepingName = `${upgrade} --set quorate.fullnameOverride=legacy`;
-  await run(node, `kubectl patch secret legacy-join --patch '{"data":{"owner.default.legacy":null}}'`);
-  await addOwnerAsAdvised(node, keepingName);
+  const ownerKey = "owner.default.legacy";
+  const setOwner = (value: string | null) =>
+    run(node, `kubectl patch secret legacy-join -p '${JSON.stringify({ data: { [ownerKey]: value } })}'`);
+  await setOwner(null);
+  expect(await run(node, `! ${keepingName}`)).toContain(`lacks the key ${ownerKey}`);
+  await setOwner("");
   await run(node, keepingName);
   expect(await run(node, "kubectl exec legacy-0 -- quorate ctl get kept")).toContain("yes");
   expect(await run(node, `! ${upgrade} --set quorate.fullnameOverride=other`)).toContain(

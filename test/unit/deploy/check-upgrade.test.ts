@@ -109,15 +109,15 @@ const COPIED = { secretKeys: ["QUORATE_JOIN_URL", "owner.production.etcd"] };
 
 test.for<[string, string | undefined, string, object, Record<string, number>]>([
   ["another mode", "the mode of etcd is not cluster", "", {}, { "etcd:http": 8087 }],
-  ["a subchart with its former name", "fullnameOverride to shop.", "", SUBCHART, SHOP],
-  ["a subchart with its new name", undefined, "ready", SUBCHART, SHOP],
+  ["a subchart that has lost its fullnameOverride", "fullnameOverride to shop.", "", SUBCHART, SHOP],
+  ["a subchart with its default name", undefined, "ready", SUBCHART, SHOP],
   ["a new name for the Secret's owner", "rename shop to etcd", "", { secretKeys: ["owner.team.shop"] }, SHOP],
   ["a discovery service with its former name", "rename shop to etcd", "", DISCOVERY, { "shop:http": 8087 }],
   ["a parent with a web Service", undefined, "", DISCOVERY, { "shop:http": 80 }],
   ["a parent with another etcd", undefined, "", SUBCHART, { "shop:client": 2379 }],
   ["a Secret that does not exist yet", undefined, "", { secretKeys: [] }, {}],
-  ["running pods without an owner key", "-n team patch secret join", "unready", NO_OWNER, {}],
-  ["hidden pods without an owner key", "{owner.team.etcd: ", "hidden", NO_OWNER, {}],
+  ["running pods without an owner key", "upgrade it to 0.7 first", "unready", NO_OWNER, {}],
+  ["hidden pods without an owner key", "lacks the key owner.team.etcd", "hidden", NO_OWNER, {}],
   ["a copied Secret, whose pods have never started", undefined, "stopped", COPIED, {}],
 ])("for %s, the hook names this mistake: %s", async ([, reason, states, upgrade, services]) => {
   const mistake = await findMistake({ ...UPGRADE, ...upgrade }, pretend(states, { services }));
@@ -127,9 +127,9 @@ test.for<[string, string | undefined, string, object, Record<string, number>]>([
 test.for([
   ["has the key owner.production.etcd", COPIED],
   ["is missing", { secretKeys: [] }],
-] as const)("the hook never advises to patch a Secret that %s", async ([reason, upgrade]) => {
+] as const)("the hook never advises to add the key to a Secret that %s", async ([reason, upgrade]) => {
   const mistake = await findMistake({ ...UPGRADE, ...upgrade }, pretend("ready", {}));
   expect(mistake).toContain(reason);
   expect(mistake).toContain("cluster.existingSecret");
-  expect(mistake).not.toContain("patch");
+  expect(mistake).not.toContain("put it back");
 });

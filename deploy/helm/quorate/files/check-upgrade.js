@@ -51,18 +51,16 @@ function explainSecret({ name, namespace, secret, secretKeys }) {
   if (!secretKeys.includes("QUORATE_JOIN_URL"))
     return `the Secret ${secret} is missing, or has no QUORATE_JOIN_URL; create it first, or correct cluster.existingSecret`;
   const ownerKey = `owner.${namespace}.${name}`;
-  const separate = "uninstall this release, and give it a join URL of its own";
   const otherKey = secretKeys.find((key) => key.startsWith("owner."));
   if (otherKey !== undefined)
     return (
       `the Secret ${secret} has the key ${otherKey} instead of ${ownerKey}. Unless that is a typo, it belongs to another release, ` +
-      `so set cluster.existingSecret to this release's own Secret. If both releases already run with one join URL, ${separate}`
+      "so set cluster.existingSecret to this release's own Secret"
     );
-  // The key's value does not matter. Helm would escape the double quotes of an empty one when it shows this log.
-  const patch = `stringData: {${ownerKey}: owner}`;
+  // Secrets had no owner key before 0.7. Delete the second sentence in 0.9.
   return (
-    `the Secret ${secret} lacks the key ${ownerKey}. If it is a copy of another release's Secret, ${separate}. ` +
-    `Otherwise, run \`kubectl -n ${namespace} patch secret ${secret} -p '${patch}'\``
+    `the Secret ${secret} lacks the key ${ownerKey}; put it back, unless the Secret belongs to another release. ` +
+    "If this release is older than 0.7, upgrade it to 0.7 first"
   );
 }
 
@@ -70,7 +68,7 @@ function explainSecret({ name, namespace, secret, secretKeys }) {
 export async function findObstacle({ name, replicas, revisionPort }, network) {
   const answers = await askMembers(network);
   const { listReady } = network;
-  // The hook runs under the old network policy. If that keeps it from all pods, only the kubelet's verdict is left.
+  // If another network policy keeps the hook from all pods, only the kubelet's verdict is left.
   const isCutOff = !answers.some(({ answered }) => answered);
   const serving = isCutOff ? await listReady() : answers.filter(({ ok }) => ok).map(({ pod }) => pod);
   if (serving.length === 0) {

@@ -50,9 +50,8 @@ topologySpreadConstraints:
 {{- end }}
 
 {{- define "quorate.container" -}}
-{{- $registry := (.Values.global).imageRegistry | default .Values.image.registry | default "" | trimSuffix "/" }}
-{{- $repository := .Values.image.repository | default "quorate-etcd" -}}
-image: "{{ list $registry $repository | compact | join "/" }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+{{- $registry := (.Values.global).imageRegistry | default .Values.image.registry | default "" | trimSuffix "/" -}}
+image: "{{ list $registry .Values.image.repository | compact | join "/" }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:

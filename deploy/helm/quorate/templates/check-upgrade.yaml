@@ -1,8 +1,8 @@
-{{- if dig "enabled" true (.Values.upgradeCheck | default dict) }}
+{{- if .Values.upgradeCheck.enabled }}
 {{- $isCluster := eq .Values.mode "cluster" }}
 {{- $domain := printf "%s.svc.%s" .Release.Namespace .Values.clusterDomain }}
 {{- $upgrade := dict "mode" .Values.mode "name" (include "quorate.name" .) "namespace" .Release.Namespace "domain" $domain }}
-{{- /* Up to 0.6, that was the default name of a subchart too. With fullnameOverride, a subchart says which name it means. */}}
+{{- /* A release that gains a fullnameOverride, or a subchart that loses one, may have been running under the release's name. */}}
 {{- if or .Chart.IsRoot (not .Values.fullnameOverride) }}
 {{- $_ := set $upgrade "releaseName" .Release.Name }}
 {{- end }}

@@ -18,7 +18,7 @@ owner.{{ .Release.Namespace }}.{{ include "quorate.name" . }}
 
 {{/* Is empty for false. */}}
 {{- define "quorate.hasPlainPort" -}}
-{{- if and (eq .Values.mode "cluster") (.Values.cluster.plainPort).enabled }}true{{ end }}
+{{- if and (eq .Values.mode "cluster") .Values.cluster.plainPort.enabled }}true{{ end }}
 {{- end }}
 
 {{- define "quorate.clusterEnv" -}}
