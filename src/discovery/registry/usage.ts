@@ -6,8 +6,8 @@
 import { ANNOUNCEMENT_TTL_MS } from "#discovery-api/signed/messages.ts";
 import { isCoveredBy, isFault, SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
 import type { TokenRecord } from "../rules/cluster.ts";
-import { assessTokenHealth } from "../rules/current-members.ts";
 import type { Amounts } from "../rules/footprint.ts";
+import { assessTokenHealth } from "../rules/phase.ts";
 import { getStoredReport, listAnnouncements } from "../rules/signed/stored-messages.ts";
 
 const NOTHING: Readonly<Amounts> = {

@@ -2,7 +2,6 @@
 
 import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
-import { isFault, judgeReport, type ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
 import {
   type DnsMember,
@@ -12,13 +11,7 @@ import {
   type TokenCluster,
 } from "./cluster.ts";
 import { computeDiscoveryMemberId } from "./member-id.ts";
-import {
-  getSignedMessages,
-  getStoredDescriptor,
-  getStoredReport,
-  listAnnouncements,
-  readStoredMessage,
-} from "./signed/stored-messages.ts";
+import { getSignedMessages, getStoredReport, readStoredMessage } from "./signed/stored-messages.ts";
 
 /**
  * Returns the cluster with its founders' final member IDs. For a signed token these depend on all registrations, so the
@@ -65,25 +58,6 @@ export function countVacancies(cluster: TokenCluster): number {
 /** Whether the cluster has reported, so that the token describes a running cluster rather than its bootstrap. */
 export function hasReported(cluster: TokenCluster): boolean {
   return getSignedMessages(cluster)?.report !== undefined;
-}
-
-/** Whether it is too late for a signed token's founders to register. @param now Milliseconds since 1970. */
-export function hasFoundingEnded(cluster: TokenCluster, now: number): boolean {
-  return now > (getStoredDescriptor(cluster)?.foundUntil ?? now);
-}
-
-/**
- * Returns a cluster's health. Undefined for an open token, and while a signed token waits for its founders.
- * @param now Milliseconds since 1970.
- */
-export function assessTokenHealth(cluster: TokenCluster, now: number): ReportedVerdict | undefined {
-  if (cluster.kind !== "signed") return undefined;
-  const report = getStoredReport(cluster);
-  // Include expired announcements here: a fault that has expired without being withdrawn makes the cluster silent.
-  if (report === undefined && !isComplete(cluster) && !listAnnouncements(cluster, 0).some(isFault))
-    return undefined;
-  const reportedAt = cluster.signed.reportedAt ?? 0;
-  return judgeReport({ report, reportedAt, announcements: listAnnouncements(cluster, now) }, now);
 }
 
 /** Returns etcd's cluster ID, which is a hash of all founders. A DNS token never learns it. */

@@ -2,7 +2,7 @@
 
 import type { SignedTokenCalls } from "#agent/token/token-reader.ts";
 import type { TokenRecord } from "#discovery/rules/cluster.ts";
-import { assessTokenHealth } from "#discovery/rules/current-members.ts";
+import { assessTokenHealth } from "#discovery/rules/phase.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
 import { getStoredReport } from "#discovery/rules/signed/stored-messages.ts";

@@ -1,18 +1,14 @@
 /** The list of tokens, with its search and filters. */
 
 import { html } from "hono/html";
-import { isComplete, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
-import {
-  assessTokenHealth,
-  getWantedSize,
-  hasFoundingEnded,
-  listCurrentVoters,
-} from "#discovery/rules/current-members.ts";
+import { listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { getWantedSize, listCurrentVoters } from "#discovery/rules/current-members.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
+import { assessTokenHealth, getPhase, type Phase } from "#discovery/rules/phase.ts";
 import { describeRoles } from "#discovery-api/messages/describe-roles.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { badge, banner, type Markup } from "#net/web/components.ts";
+import { badge, banner, type Markup, type Tone } from "#net/web/components.ts";
 import type { PageContent } from "#net/web/page.ts";
 import { formatCount } from "../browser/activity-view.ts";
 import { getHealthBadgeText } from "../browser/health-view.ts";
@@ -145,11 +141,17 @@ export function renderStatusBadge(cluster: TokenCluster, now: number): Markup {
   if (health !== undefined && (health.state !== "healthy" || kind === undefined))
     return badge(...getHealthBadgeText(health));
   if (kind === "fault") return badge("bad", "Problem");
-  if (hasFoundingEnded(cluster, now)) return badge("warning", "Never formed");
-  if (cluster.kind === "signed") return badge("pending", "Waiting for founders");
-  if (kind === "incomplete") return badge("warning", "Incomplete");
-  if (cluster.kind === "dns") return badge("good", "In DNS");
-  return isComplete(cluster) ? badge("good", "Complete") : badge("pending", "Waiting");
+  const badges: Record<Phase, [Tone, string]> = {
+    waiting: kind === "incomplete" ? ["warning", "Incomplete"] : ["pending", "Waiting"],
+    complete: ["good", "Complete"],
+    listed: ["good", "In DNS"],
+    founding: ["pending", "Waiting for founders"],
+    abandoned: ["warning", "Never formed"],
+    // The health has its own badge above, so these only remain for a healthy cluster with a vacancy.
+    unreported: ["warning", "Incomplete"],
+    running: ["warning", "Incomplete"],
+  };
+  return badge(...badges[getPhase(cluster, now)]);
 }
 
 function renderTable(view: ListView): Markup {

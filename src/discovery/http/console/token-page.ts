@@ -8,9 +8,10 @@ import {
   listProxies,
   type TokenCluster,
 } from "#discovery/rules/cluster.ts";
-import { assessTokenHealth, hasReported, listCurrentMembers } from "#discovery/rules/current-members.ts";
+import { hasReported, listCurrentMembers } from "#discovery/rules/current-members.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
+import { assessTokenHealth } from "#discovery/rules/phase.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";

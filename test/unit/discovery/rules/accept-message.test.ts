@@ -3,6 +3,7 @@
  * service.
  */
 import { expect, test } from "vitest";
+import { findTokenProblem } from "#discovery/http/token-summary.ts";
 import type { SignedCluster, TokenRecord } from "#discovery/rules/cluster.ts";
 import { applyExpiry, type RuleOutcome } from "#discovery/rules/cluster-rules.ts";
 import {
@@ -12,6 +13,7 @@ import {
   listCurrentMembers,
 } from "#discovery/rules/current-members.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { assessTokenHealth, getPhase } from "#discovery/rules/phase.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
@@ -63,6 +65,37 @@ class SignedToken {
     return catchRejection(() => this.send(unsigned)).code;
   }
 }
+
+test("a signed token goes from founding to unreported and running, and only then has a health", () => {
+  const token = new SignedToken();
+  const messages = [descriptor(NOW), ...[1, 2, 3].map((n) => registration(NOW, n)), report(NOW, 1)];
+  const phases = messages.map((message) => {
+    token.send(message);
+    return [getPhase(token.cluster, NOW), assessTokenHealth(token.cluster, NOW) !== undefined];
+  });
+  expect(phases).toEqual([
+    ...Array.from({ length: 3 }, () => ["founding", false]),
+    ["unreported", true],
+    ["running", true],
+  ]);
+  expect(getPhase(token.cluster, NOW + 2 * DAY_MS)).toBe("running");
+});
+
+test("a signed token is abandoned after its founding window, unless a machine has announced a fault", () => {
+  const token = new SignedToken();
+  token.send(descriptor(NOW));
+  token.send(registration(NOW, 1));
+  const late = NOW + DAY_MS + 1;
+  expect([getPhase(token.cluster, late - 1), getPhase(token.cluster, late)]).toEqual([
+    "founding",
+    "abandoned",
+  ]);
+  expect(findTokenProblem(token.cluster, late)?.text).toBe(
+    "the founding window has ended with 2 members missing",
+  );
+  token.send(announcement(NOW, 1, "cannot-report"));
+  expect(getPhase(token.cluster, late)).toBe("unreported");
+});
 
 test("only a change of the members, the size or the healthy members uses an index", () => {
   const token = new SignedToken();

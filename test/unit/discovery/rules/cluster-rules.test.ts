@@ -23,6 +23,7 @@ import {
 import { createCustomCluster } from "#discovery/rules/create-cluster.ts";
 import { buildInitialClusterValue } from "#discovery/rules/current-members.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { getPhase } from "#discovery/rules/phase.ts";
 import { REMOVALS_MAX, removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
 import {
@@ -215,11 +216,12 @@ describe("a custom token", () => {
 describe("registering", () => {
   test("ranks members in order of creation, and the last member completes the token", () => {
     const two = withRegistrations(newCluster(3), request(1), request(2));
-    expect(isComplete(two)).toBe(false);
+    expect([isComplete(two), getPhase(two, NOW)]).toEqual([false, "waiting"]);
     expect(buildInitialClusterValue(two)).toBeUndefined();
     const third = register(two, request(3));
     expect(third).toMatchObject({ created: true, rank: 2, role: "member" });
     expect(third.cluster.sealedIndex).toBe(third.member.createdIndex);
+    expect(getPhase(third.cluster, NOW)).toBe("complete");
     expect(buildInitialClusterValue(third.cluster)).toBe(
       "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380",
     );

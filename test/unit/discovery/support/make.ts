@@ -6,7 +6,8 @@ import type {
   OpenCluster,
   SignedCluster,
   Token,
-  TokenCluster,TokenRecord 
+  TokenCluster,
+  TokenRecord,
 } from "#discovery/rules/cluster.ts";
 import { registerMember, requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { createCluster } from "#discovery/rules/create-cluster.ts";
