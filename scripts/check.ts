@@ -5,6 +5,11 @@ import { listPureFiles } from "./pure-files.ts";
 import { root, runTool } from "./tools.ts";
 
 const PURE_CONFIG = ".cache/tsconfig.pure.json";
+/** A hash depends on nothing but its input, so it is the one part of Node that a pure file may use. */
+const PURE_TYPES = `declare module "node:crypto" {
+  export function hash(algorithm: string, data: string): string;
+  export function createHash(algorithm: string): { update(data: string | Uint8Array): { digest(encoding: "hex"): string } };
+}`;
 
 const STEPS: readonly (readonly [title: string, tool: string, args: readonly string[]])[] = [
   ["types", "tsc", ["-p", "tsconfig.json"]],
@@ -20,12 +25,13 @@ const STEPS: readonly (readonly [title: string, tool: string, args: readonly str
 ];
 
 mkdirSync(join(root, ".cache"), { recursive: true });
+writeFileSync(join(root, ".cache/pure.d.ts"), PURE_TYPES);
 writeFileSync(
   join(root, PURE_CONFIG),
   JSON.stringify({
     extends: "../tsconfig.json",
     compilerOptions: { types: [] },
-    include: listPureFiles().map((file) => `../${file}`),
+    include: ["pure.d.ts", ...listPureFiles().map((file) => `../${file}`)],
   }),
 );
 

@@ -1,6 +1,5 @@
 /** Derives etcd's `--initial-cluster-token`, which determines the IDs of a new cluster and of its founders. Pure. */
-import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
+import { createHash } from "node:crypto";
 import type { SignedRegistration } from "./messages.ts";
 
 /**
@@ -14,5 +13,6 @@ export function deriveFoundingToken(
   founders: readonly Pick<SignedRegistration, "nonce">[],
 ): string {
   const nonces = founders.map(({ nonce }) => nonce).toSorted();
-  return `${token}-${bytesToHex(sha256(utf8ToBytes(nonces.join("")))).slice(0, 32)}`;
+  const digest = createHash("sha256").update(nonces.join("")).digest("hex");
+  return `${token}-${digest.slice(0, 32)}`;
 }

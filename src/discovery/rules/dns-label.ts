@@ -1,7 +1,7 @@
 /**
  * A token's label in the DNS zones. DNS names end up in resolvers' logs, on secondaries and in certificate logs, so
  * they must not reveal the token, which grants access to its cluster. The label of a generated token is therefore a
- * hash, which only the registry can map back to the token.
+ * hash, which only the registry can map back to the token. Pure.
  */
 import { HASHED_LABEL_PREFIX, SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
 import { toHashedLabel } from "#discovery-api/signed/token-domain.ts";

@@ -191,7 +191,7 @@ function findHostWarnings(rules: Rules, cluster: TokenCluster, voters: readonly 
   const isSuspect = ({ host }: PeerUrl): boolean =>
     zones.some((zone) => isWithin(host, zone)) &&
     reservedNames?.has(host) !== true &&
-    (!hasReported(cluster) || isInOwnDomain(rules, cluster, host));
+    (!hasReported(cluster) || isInOwnDomain(cluster, host));
   const suspects = voters.filter(({ urls }) => urls.some(isSuspect));
   const example = suspects[0]?.urls.find(isSuspect);
   if (example === undefined) return [];

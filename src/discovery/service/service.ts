@@ -36,7 +36,6 @@ import {
 } from "../rules/cluster-rules.ts";
 import { createCluster, createCustomCluster, restoreDnsToken } from "../rules/create-cluster.ts";
 import { hasReported } from "../rules/current-members.ts";
-import { getDnsLabel } from "../rules/dns-label.ts";
 import {
   type EditedList,
   editMemberList,
@@ -135,7 +134,7 @@ export class Discovery {
     const systemNow = options.now ?? Date.now;
     const ownLogger = logger.child({ caller: "discovery/service" });
     const clock = createTokenClock({ systemNow, monotonicNow, savedTime }, ownLogger);
-    const rules = { maxSize, tokenTtlMs, reportTtlMs, allowedDomains, zones, reservedNames, getDnsLabel };
+    const rules = { maxSize, tokenTtlMs, reportTtlMs, allowedDomains, zones, reservedNames };
     const stopping = this.#stopping.signal;
     const tokens = new LiveTokens(registry, rules, clock, stopping);
     const storage = new StorageLimit(registry.usage, options, monotonicNow);

@@ -3,8 +3,7 @@
  * with.
  * Source: etcd `server/etcdserver/api/membership/{member,cluster}.go` (computeMemberId, genID). Pure.
  */
-import { sha1 } from "@noble/hashes/legacy.js";
-import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
+import { createHash } from "node:crypto";
 import { sortCopy } from "#lib/sort-copy.ts";
 
 const ID_BYTES = 8;
@@ -23,7 +22,7 @@ export function computeMemberId(
 ): bigint {
   // Go sorts by bytes. URLs are ASCII after parsing, so the order of UTF-16 units is the same.
   const text = `${sortCopy(peerUrls).join("")}${clusterToken}${addedAtSeconds ?? ""}`;
-  return hashToId(sha1(utf8ToBytes(text)));
+  return hashToId(text);
 }
 
 /**
@@ -35,7 +34,7 @@ export function computeClusterId(memberIds: readonly bigint[]): bigint {
   const view = new DataView(bytes.buffer);
   const ascending = memberIds.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0));
   for (const [at, id] of ascending.entries()) view.setBigUint64(at * ID_BYTES, id);
-  return hashToId(sha1(bytes));
+  return hashToId(bytes);
 }
 
 /** An id as etcd writes it everywhere: lower-case hex without leading zeros. */
@@ -55,6 +54,7 @@ export function withHexId<T extends { readonly id: bigint }>(
   return { ...member, id: formatId(member.id) };
 }
 
-function hashToId(hash: Uint8Array): bigint {
-  return toNumericId(bytesToHex(hash.subarray(0, ID_BYTES)));
+function hashToId(data: string | Uint8Array): bigint {
+  const digest = createHash("sha1").update(data).digest("hex");
+  return toNumericId(digest.slice(0, 2 * ID_BYTES));
 }

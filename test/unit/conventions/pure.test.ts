@@ -7,5 +7,7 @@ test("pure files and their imports take time and randomness as arguments", () =>
   const pure = listPureFiles();
   expect(pure).toContain("src/discovery/rules/cluster-rules.ts");
   const files = listWithImports(pure);
-  expect(findMatchingLines(files, /\bMath\.random\b|\bDate\.now\b|\bnew Date\(\)|from "node:/)).toEqual([]);
+  // The compiler only lets these files use the hashes of node:crypto.
+  const impure = /\bMath\.random\b|\bDate\.now\b|\bnew Date\(\)|from "node:(?!crypto")/;
+  expect(findMatchingLines(files, impure)).toEqual([]);
 });

@@ -3,8 +3,7 @@
  * the Host header, because an attacker who replays a message can choose it. See "Replays" in
  * docs/reference/protocol.md. Pure.
  */
-import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
+import { createHash } from "node:crypto";
 import { RefusedError } from "#lib/errors.ts";
 import type { TokenCluster, TokenRecord } from "../cluster.ts";
 import { isCluster } from "../cluster-rules.ts";
@@ -18,7 +17,7 @@ import { getStoredDescriptor, getStoredReport } from "./stored-messages.ts";
  */
 export function getChallenge(cluster: TokenCluster | undefined, publicUrl = ""): string {
   if (cluster !== undefined) return `${Math.floor(cluster.createdAt)}-${cluster.createdIndex}`;
-  return `new-${bytesToHex(sha256(utf8ToBytes(publicUrl))).slice(0, 16)}`;
+  return `new-${createHash("sha256").update(publicUrl).digest("hex").slice(0, 16)}`;
 }
 
 /**
