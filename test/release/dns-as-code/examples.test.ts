@@ -81,7 +81,7 @@ test.concurrent.for(TOOLS)(
     const planned = await tool.plan(code);
     const created = await tool.apply(code);
     const moved = await tool.apply({ ...code, members: toPeerUrls(MOVED) });
-    expect(moved.output).toContain("start infra2 at its new address");
+    expect(moved.output).toContain("start infra2 at its new URL");
     expect(moved.output).not.toContain("was not changed");
 
     const partial = { ...code, members: toPeerUrls({ infra0: "10.0.1.10" }) };

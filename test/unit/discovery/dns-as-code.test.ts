@@ -203,14 +203,14 @@ describe("PUT /TOKEN/members", () => {
       const { text: url } = await create(list("a=1 b=2 c=3", from) + settings);
       const result = await apply(url, list("a=1 b=2 c=3", to));
       expect(result.steps.join()).toMatch(steps);
-      expect(result.members[0]?.steps.join()).toContain("restart a with the new scheme and port");
+      expect(result.members[0]?.steps.join()).toContain(`member update ID --peer-urls ${to}://a.`);
     },
   );
 
   test("never advises a step that would cost a small cluster its quorum", async () => {
     const { create, apply } = await open();
     const { text: url } = await create(list("a=1 b=2"));
-    expect((await apply(url, list("b=2"))).members[0]?.steps[0]).toMatch(/member remove.*then stop a$/);
+    expect((await apply(url, list("b=2"))).members[0]?.steps.join()).toMatch(/^(?!.*stop).*member remove/);
     expect((await apply(url, list("c=3"))).steps).toEqual([
       expect.stringContaining("do not remove its last member"),
     ]);

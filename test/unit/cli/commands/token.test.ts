@@ -197,7 +197,7 @@ test("new and set-members can be repeated, zone prints the records, and restore 
   });
 
   expect((await run("token", "set-members", url, moved, "--client-port=4001")).stdout).toMatch(
-    /^Member a moved: .*\n  1\. check `etcdctl member list`.*Setting client-port changed from the default to 4001\nFor the whole cluster:/s,
+    /^Member a moved: .*\n  1\. if `etcdctl member list`.*Setting client-port changed from the default to 4001\nFor the whole cluster:/s,
   );
   expect((await run("token", "set-members", url, moved)).stdout).toBe(
     "The token already has these members and settings\n",

@@ -83,14 +83,14 @@ test("the response to each edit names its etcdctl step, and a repeated edit chan
     return `${change}: ${steps.join("; ").replaceAll(domain, "D")}`;
   };
   expect(await describeEdit("c", "http://10.0.0.3:2380")).toMatch(
-    /^added: .*`etcdctl member add c --learner --peer-urls http:\/\/c\.D:2380`.* are IP addresses, use http:\/\/10\.0\.0\.3:2380 /,
+    /^added: .*`etcdctl member add c --learner --peer-urls http:\/\/c\.D:2380`.* IP addresses as peer URLs, use http:\/\/10\.0\.0\.3:2380 .*dns-members add-a-member/,
   );
   expect(await describeEdit("c", "http://10.0.0.3:2380")).toBe("unchanged: ");
   expect(await describeEdit("c", "http://10.0.0.4:2380")).toContain(
-    "moved: check `etcdctl member list`: if it shows c at http://c.D:2380, the cluster needs no change; if it shows an IP address, run `etcdctl member update ID --peer-urls http://10.0.0.4:2380`",
+    "moved: if `etcdctl member list` shows IP addresses as peer URLs, run `etcdctl member update ID --peer-urls http://10.0.0.4:2380`",
   );
   expect(await describeEdit("c", "http://10.0.0.4:2390")).toContain(
-    "at http://c.D:2380, run `etcdctl member update ID --peer-urls http://c.D:2390`",
+    "moved: run `etcdctl member update ID --peer-urls http://c.D:2390`; if `etcdctl member list` shows IP addresses as peer URLs, use http://10.0.0.4:2390 instead",
   );
   expect(await describeEdit("c")).toMatch(
     /^removed: .*`etcdctl member remove ID`.* c at http:\/\/10.0.0.4:2390/,

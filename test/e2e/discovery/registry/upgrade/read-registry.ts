@@ -13,7 +13,10 @@ const TOMBSTONES = ["custom/deleted", "custom/expired"];
 const SEPARATOR = "\n-- end of response --\n";
 
 /** Each pattern undoes a change that this version makes on purpose, so that everything else can be compared. */
-const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [];
+const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
+  // An edit's steps link to the guide instead of repeating it.
+  [/"steps": \[\n[^]*?\n *\]/g, '"steps": …'],
+];
 
 function hideNewFeatures(text: string): string {
   return NEW_IN_THIS_VERSION.reduce((rest, [pattern, old]) => rest.replaceAll(pattern, old), text);
