@@ -183,6 +183,10 @@ const COMMON_FIELDS = {
 
 const STATUS_FIELDS = {
   ...COMMON_FIELDS,
+  settings: describeOptional(
+    v.record(TEXT, v.union([TEXT, INTEGER, BOOLEAN])),
+    "the settings that were given, by their names as parameters of `/new`, such as `srv-name`; absent if there are none",
+  ),
   summary: describe(TEXT, "the state in words"),
   missing: describe(INTEGER, "number of members that can still join. Only voting members count"),
   members: describe(v.array(STATUS_MEMBER), "the members of the last report, or else the registrations"),

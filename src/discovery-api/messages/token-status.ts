@@ -106,6 +106,7 @@ export interface TokenStatus {
   readonly expires_at?: TimeText | undefined;
   readonly health?: "forming" | "healthy" | "degraded" | "down" | "split" | "silent" | undefined;
   readonly checked_at?: TimeText | undefined;
+  readonly settings?: Readonly<Record<string, string | number | boolean>> | undefined;
   readonly summary: string;
   readonly missing: number;
   readonly members: readonly StatusMember[];

@@ -189,6 +189,13 @@ describe.for(NAMED_SETTINGS)("the setting $parameter", ({ field, parameter }) =>
   const sample = new Map(Object.entries(SAMPLE_SETTINGS)).get(field);
   const other = new Map(Object.entries(OTHER_SETTINGS)).get(field);
 
+  test("is returned in the token's status", async () => {
+    const { app, createToken } = await openHarness({ allowedDomains: ["example.com"] });
+    const path = await createToken(`?${parameter}=${encodeURIComponent(String(sample))}`);
+    const { settings } = (await (await app.request(`${path}?status`)).json()) as { settings?: object };
+    expect(settings).toEqual({ [parameter]: sample });
+  });
+
   /** Calls `/new` on a new service, always with the same idempotency key, and returns the stored record. */
   async function create(value?: typeof sample): Promise<TokenCluster> {
     const { app, registry } = await openHarness({ allowedDomains: ["example.com"] });

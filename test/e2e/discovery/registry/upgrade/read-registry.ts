@@ -16,6 +16,8 @@ const SEPARATOR = "\n-- end of response --\n";
 const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
   // An edit's steps link to the guide instead of repeating it.
   [/"steps": \[\n[^]*?\n *\]/g, '"steps": …'],
+  // The status has the token's settings.
+  [/ *"settings": \{\n[^]*?\n *\},\n/g, ""],
 ];
 
 function hideNewFeatures(text: string): string {
