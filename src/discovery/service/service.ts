@@ -62,7 +62,7 @@ import { checkRecipient } from "../rules/signed/check-recipient.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import { ActivityRecorder } from "./activity-recorder.ts";
 import type { DiscoveryOptions } from "./discovery-options.ts";
-import { EventLog, REFUSAL_EVENTS, type RefusalEvent } from "./event-log.ts";
+import { EventLog, REFUSAL_EVENTS } from "./event-log.ts";
 import { Evictor } from "./evictor.ts";
 import { ExpiryCollector } from "./expiry.ts";
 import { createTokenClock, LiveTokens } from "./live-tokens.ts";
@@ -201,13 +201,9 @@ export class Discovery {
   // ---- creating
 
   /** Mints a token. @throws RefusedError like `createCluster` and `TokenChanges.apply`. */
-  create(request: CreateRequest): Promise<OpenCluster | DnsCluster> {
-    return this.#create(request, "token refused");
-  }
-
-  async #create(request: CreateRequest, refusal?: RefusalEvent): Promise<OpenCluster | DnsCluster> {
+  async create(request: CreateRequest): Promise<OpenCluster | DnsCluster> {
     const token = this.#mintToken();
-    const change = { token, caller: request.caller, isNew: true, refusal };
+    const change: ChangeRequest = { token, caller: request.caller, isNew: true, refusal: "token refused" };
     const { result } = await this.#changes.apply(change, (state, moment) => {
       assert(state === undefined, () => "a new token already exists: is the random number generator broken?");
       return { state: createCluster(this.rules, token, request, moment), events: 1 };
@@ -225,8 +221,7 @@ export class Discovery {
       const repeated = await this.#findRepeated(request, derived);
       if (repeated !== undefined) return repeated;
       try {
-        if (derived !== undefined) return await this.#createDerived(derived, request);
-        return { cluster: await this.#create(request), created: true };
+        return await this.#createUnlessPresent(request, derived);
       } catch (error) {
         // A concurrent request with this key may have taken the key, the domain or the last free space.
         const rival = error instanceof RefusedError ? await this.#findRepeated(request, derived) : undefined;
@@ -250,9 +245,11 @@ export class Discovery {
     return { cluster: getRepeatedCluster(state, request), created: false };
   }
 
-  /** Unlike a minted token, this one may exist: a concurrent request has created it, or the operator has restored it. */
-  async #createDerived(token: Token, request: CreateRequest): Promise<CreatedOnce> {
-    const { result } = await this.#changes.apply({ token, caller: request.caller }, (state, moment) => {
+  /** A derived token may exist already, because a concurrent request has created it, or the operator has restored it. */
+  async #createUnlessPresent(request: CreateRequest, derived?: Token): Promise<CreatedOnce> {
+    const token = derived ?? this.#mintToken();
+    const change = { token, caller: request.caller, isNew: derived === undefined };
+    const { result } = await this.#changes.apply(change, (state, moment) => {
       const created = state === undefined;
       const cluster = created
         ? createCluster(this.rules, token, request, moment)
