@@ -178,8 +178,9 @@ export class Access {
   }
 
   /**
-   * Checks for an admin key at a service where anybody may create tokens, so a wrong key is not an error. Guesses are
-   * still limited, because a full registry would reveal which key is right.
+   * Checks for an admin key at a service where anybody may create tokens, so a wrong key is not an error. But a nearly full
+   * registry only accepts requests with a key, so the response would show whether a guess was right. Guesses are therefore
+   * limited.
    */
   #recognizeAdmin(credentials: RequestCredentials): Caller {
     const { from } = credentials;

@@ -92,8 +92,8 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
         `size=${cluster.size}`,
         `registered=${members.filter(({ isLearner }) => !isLearner).length}`,
         `sealed=${cluster.isComplete}`,
-        // This lets doctor warn a member that knows only the domain. It has no date, because extending a token does not
-        // change the zone's serial.
+        // A member that boots from DNS only knows the domain, so this is how `quorate doctor` learns that the token expires. It
+        // has no date, because extending a token does not change the zone's serial, so secondaries would keep the old date.
         ...(cluster.expires ? [EXPIRING_TXT] : []),
       ],
     ],

@@ -246,7 +246,7 @@ export class ZoneContents {
   ): AsyncGenerator<readonly RRset[]> {
     const contested = new Set<string>();
     for (const token of tokens) {
-      // The old view is read last, because it is the one that notices when the journal has moved on.
+      // Old journal entries can be dropped during a transfer. Only a read of the old view notices that, so it comes last.
       const newParts = this.#buildParts(await after.find(token));
       const oldParts = this.#buildParts(await before.find(token));
       const sets: RRset[] = [];

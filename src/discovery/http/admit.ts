@@ -48,7 +48,7 @@ export function admit({ slots }: HttpServices): HttpMiddleware {
   };
 }
 
-/** For pages that can wait long for shared work. They need a limit of their own, and must keep no decoded input. */
+/** Frees the slot early, for pages that wait for shared work. They need their own limit, and must keep no decoded input. */
 export const releaseSlot: HttpMiddleware = (c, next) => {
   c.get("slot").release();
   return next();

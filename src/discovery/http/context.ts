@@ -66,7 +66,8 @@ export function mayBeFromOtherSite({ urls }: HttpServices, c: HttpContext): bool
   // Over plain HTTP, browsers omit that header, and only a POST says where it comes from.
   const origin = c.req.header("origin");
   if (origin !== undefined) return !isOwnOrigin(urls, c, origin);
-  // Any page can cause a GET. PowerShell also calls itself Mozilla, but asks for no language.
+  // This leaves a GET, which any website can trigger, so we distrust every browser. PowerShell's user agent also starts with
+  // "Mozilla/", but unlike a browser, PowerShell sends no Accept-Language.
   const isMozilla = c.req.header("user-agent")?.startsWith("Mozilla/") === true;
   return isMozilla && c.req.header("accept-language") !== undefined;
 }

@@ -90,7 +90,7 @@ async function parseReadQuery(c: HttpContext): Promise<v.InferOutput<typeof READ
   try {
     return parseEtcdParameters(READ_MEMBER_PARAMETERS, getQueryParameters(c));
   } catch (error) {
-    // The error needs its token's index.
+    // A v2 error includes the index of its token, so find out which token the path names before we throw.
     await selectExistingKey(c);
     throw error;
   }

@@ -91,7 +91,7 @@ function adviseOnMissingToken({ urls }: HttpServices, c: HttpContext, error: Tok
   return `this custom token does not exist or has expired; create it: curl -X PUT ${baseUrl}${path}/_config/size -d value=3`;
 }
 
-/** A new token would have other names, which do not help a running cluster. */
+/** Advises restoring the token. A new token would have other DNS names, but a running cluster needs the old ones. */
 function adviseOnLostDnsToken({ code }: TokenGoneError): string {
   const restore = "ask the operator to run `quorate token restore`";
   return code === "token_unknown"

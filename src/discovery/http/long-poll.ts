@@ -49,7 +49,8 @@ export async function serveOwnKeyPoll(
   );
   discovery.confirm(token, id, waitIndex).then(
     ({ result: member, index }) => resolve(member && v2Response(200, formatEvent(token, member), index)),
-    // Leave the response to the timer, so that etcd does not retry in a busy loop. That wait needs no slot.
+    // The store has failed. If we responded now, etcd would poll again at once, in a busy loop. So let the timer respond, and
+    // free the slot for other requests in the meantime.
     (error: unknown) => {
       logFailure(logger, "GET /:token/:member?wait=true", error);
       c.get("slot").release();

@@ -29,7 +29,7 @@ export function monitoringRoutes(services: HttpServices, checkHealth: HealthChec
   app.get("/health", async () => {
     const reason = await checkHealth();
     if (reason !== undefined) return plainTextError(503, `registrations cannot be stored: ${reason}`);
-    // Existing tokens still work in a full registry, so a container must not be restarted for it.
+    // A full registry only adds a warning. Existing tokens still work, and a failed check would restart the container.
     return plainText("OK", buildWarningHeader([discovery.storage.state.problem ?? []].flat()));
   });
 

@@ -17,7 +17,7 @@ export function describeLifetime(cluster: TokenCluster): string {
   return `this token and its DNS names ${end}; ${describeDependents(cluster)}`;
 }
 
-/** Says who needs the token after the bootstrap, and so what fails without it. It follows the time of expiry. */
+/** Says who needs the token after the bootstrap, and so what fails without it. Callers put it after the expiry time. */
 export function describeDependents(cluster: TokenCluster): string {
   if (cluster.kind === "signed")
     return cluster.expiresAt === undefined

@@ -25,7 +25,7 @@ export function findPollResult(
   );
   if (id !== undefined) {
     if (member !== undefined) return { type: "event", member };
-    // A deleted member that waits for its own registration would otherwise never get an answer.
+    // A member registered and was deleted before it polled for its own key. That event will never come, so end the poll.
     const removed = cluster.removed.some((gone) => gone.id === id && gone.removedIndex >= waitIndex);
     return removed ? { type: "stale" } : { type: "none" };
   }

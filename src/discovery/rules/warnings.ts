@@ -183,8 +183,9 @@ function findAddressWarnings(voters: readonly Voter[]): string[] {
 }
 
 /**
- * We answer NXDOMAIN for a host name in our zones, unless a token publishes it. Such a name may still work, because it can
- * be another token's, or resolvers may send us only a part of the zone. A cluster that has reported has shown that it does.
+ * Warns about a peer URL whose host is in one of our zones, because we answer NXDOMAIN unless a token publishes that name. It
+ * is only a warning: another token may publish the name, or resolvers may send us only a part of the zone. Once a cluster has
+ * reported, its names evidently resolve, so we only warn about names below the token's own domain.
  */
 function findHostWarnings(rules: Rules, cluster: TokenCluster, voters: readonly Voter[]): string[] {
   const { zones = [], reservedNames } = rules;

@@ -147,7 +147,7 @@ export class Evictor {
   async #evict(): Promise<void> {
     const { total, protected: inHalf } = this.#getShortages();
     try {
-      // The lock keeps several front ends from each freeing the whole shortage.
+      // All front ends see the same shortage. Without the lock, each would evict enough tokens to cover all of it.
       if (total > 0 || inHalf > 0) await this.#options.registry.runHousekeeping(() => this.#runRound());
     } catch (error) {
       if (!(error instanceof EnvironmentError)) logBug(this.#logger, "eviction", error);
@@ -171,7 +171,7 @@ export class Evictor {
   /** Returns the bytes to free in the whole registry, and in the half for signed and permanent tokens. */
   #getShortages(): { total: number; protected: number } {
     const { registry, storage, trustsClients } = this.#options;
-    // Incomplete sums could make the wrong network look the heaviest.
+    // After its start, a front end adds up all tokens. Until it is done, the wrong network could look the largest.
     if (trustsClients || registry.usage.isCounting) return { total: 0, protected: 0 };
     const { total } = registry.usage.sums;
     const { strangersLimit, protectedLimit } = storage.sizes;
@@ -206,7 +206,8 @@ export class Evictor {
         const helps = shortages.total > 0 || (shortages.protected > 0 && footprint.protectedBytes > 0);
         // A custom or signed token may have been created again by somebody else since it was listed.
         const isEvictable = footprint.network === heaviest.network && isUnprotected(state);
-        // Even a network with many signed or permanent tokens keeps its newest open ones, which may be in use.
+        // Signed and permanent tokens may be protected, and still count towards a network's weight. To make up for them, we
+        // would evict all its open tokens, even the newest, which may be in use. So open tokens get a higher floor.
         const floor = smallNetwork + (footprint.protectedBytes > 0 ? 0 : heaviest.protectedBytes);
         if (!helps || !isEvictable || heaviest.weight <= floor) return false;
         heaviest.weight -= footprint.baseBytes;

@@ -81,7 +81,7 @@ export class LongPolls {
     for (const poll of this.#polls.all()) poll.end();
   }
 
-  /** This must not keep the cluster, because each poll may have read its own copy of a large one. */
+  /** Takes the expiry instead of the cluster, because thousands of open polls would each keep their own copy in memory. */
   #open(request: WaitRequest, index: number, expiresAt = Number.POSITIVE_INFINITY): Promise<WaitOutcome> {
     const { promise, resolve } = Promise.withResolvers<WaitOutcome>();
     const end = (outcome: WaitOutcome = { type: "quiet" }): void => {

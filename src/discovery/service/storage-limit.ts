@@ -43,8 +43,9 @@ const PARTS = {
   smallNetwork: 1 / 4096,
 };
 /**
- * Once all extra bytes together take this part of the strangers' room, only small networks can add more. Eviction cannot
- * tell who sent them, so together with the protected half, they must not be enough to start it.
+ * Once all extra bytes together take this part of the strangers' room, only small networks can add more. Anybody with a token's
+ * URL can add extra bytes to it, so eviction cannot tell whom to blame. This part and the protected half must therefore add up
+ * to less than the level at which eviction starts.
  */
 const ALL_EXTRAS_PART = 1 / 8;
 /** Beyond this part of the strangers' room, or of their half for protected tokens, only small networks can add to it. */
@@ -153,7 +154,7 @@ export class StorageLimit {
   get sizes(): StorageSizes {
     const half = Math.floor(this.#capacity / 2);
     const limit = this.#options.storageBytesMax ?? Math.min(half, DEFAULT_BYTES_MAX);
-    // A limit above what the store takes would keep eviction from ever starting.
+    // If --storage-limit is more than the store can take, the store would fill up before eviction starts. So cap the limit.
     const usable = Math.min(limit, CAPACITY_PARTS.stranger * this.#capacity);
     return {
       limit,
@@ -255,7 +256,7 @@ export class StorageLimit {
   /** Applies the limit on the size of one token, as `charge` does. @throws RefusedError too_many_members. */
   checkSize(before: TokenCluster | undefined, after: TokenCluster, isEssential = false): void {
     const bytesMax = this.#options.publicHost === undefined ? TOKEN_BYTES_MAX : PUBLIC_TOKEN_BYTES_MAX;
-    // A token that was stored under a higher limit keeps it for the changes that its cluster depends on.
+    // A token may have grown large before the operator set --public. Its founders and reports must still be accepted.
     const keepsOldLimit = isEssential && before !== undefined && estimateStoredBytes(before) > bytesMax;
     checkTokenSize(before, after, keepsOldLimit ? TOKEN_BYTES_MAX : bytesMax);
   }
@@ -272,7 +273,8 @@ export class StorageLimit {
     const getHeld = (amount: keyof Amounts): number =>
       this.#usage.sums.get(network)[amount] + this.#pending.get(network)[amount];
     if (growth.permanentTokens > 0) this.#checkPermanentCount(from, network, getHeld("permanentTokens"));
-    // The two kinds of bytes are limited separately, so that others cannot use up a network's tokens by adding proxies.
+    // Anybody with a token's URL can register proxies, which count for the network that created the token. They have a limit of
+    // their own, so that they cannot stop that network from creating tokens.
     const base = growth.baseBytes > 0 ? getHeld("baseBytes") : 0;
     const extra = growth.extraBytes > 0 ? getHeld("extraBytes") : 0;
     if (base >= Math.max(smallNetwork, strangersLimit * PARTS.network))

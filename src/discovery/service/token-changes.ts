@@ -124,7 +124,7 @@ export class TokenChanges {
   /** Logs a rejected registration, and stores it in the token for its status page. */
   async #recordRefusal(request: RegisterRequest, error: RefusedError): Promise<void> {
     const { tokens, clock, events, refusals, stopping } = this.#options;
-    // A signed registration that was meant for another service must not even appear on the token's page.
+    // Anybody can replay a signed registration from another service (report_stale). Keep that off the token's page.
     const isOnlyLogged =
       error instanceof TokenGoneError || error.code === "dns_only" || error.code === "report_stale";
     const cluster = isOnlyLogged ? undefined : await tokens.findLive(request.token).catch(() => undefined);

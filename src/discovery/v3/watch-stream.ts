@@ -92,7 +92,7 @@ export class TokenWatchStream {
   #isClosed = false;
   #progress: NodeJS.Timeout | undefined;
   #forgetPoll: (() => void) | undefined;
-  /** Ends the wait for a slot. The call would keep a listener for every watch that the stream has ever created. */
+  /** Ends the wait for a slot. We keep it here, because `call.onCancel` would collect a listener for every watch. */
   #stopWaiting: ((reason: Error) => void) | undefined;
 
   constructor(
@@ -116,7 +116,7 @@ export class TokenWatchStream {
       // Use Unavailable, because after any other code a waiting member repeats its watch in an endless loop.
       const error = new RpcError(Code.unavailable, polls.describeLimit(address));
       const timer = setTimeout(() => this.fail(error), REJECT_DELAY_MS).unref();
-      // The timer would keep a cancelled call in memory, which no charge counts any more.
+      // A cancelled call no longer counts against the memory budget, so the timer must not keep it in memory.
       stream.call.onCancel(() => clearTimeout(timer));
       return;
     }
@@ -185,7 +185,8 @@ export class TokenWatchStream {
       return this.#rejectWatch("mvcc: duplicate watch ID provided on the WatchStream");
     const { clients, discovery, slots } = this.#services;
     const address = clients.getCallAddress(this.#stream.call);
-    // The read goes on if the stream is cancelled, so without a slot, such reads would pile up while the store is slow.
+    // A client can create a watch, cancel the stream and start over, but the read of the token cannot be cancelled. Each read
+    // therefore holds a slot, or they would pile up while the store is slow.
     const slot = slots.claim(0, address, {
       lane: this.#stream.call.lane,
       onCancel: (listener) => {

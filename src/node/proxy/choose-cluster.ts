@@ -112,7 +112,7 @@ function hasStartedOver(view: Cluster, votersBefore: number): boolean {
   return votersBefore >= 3 && voterIds.length === 1 && computeClusterId(voterIds) === view.clusterId;
 }
 
-/** A founder that is wiped and started with its old flags has the old ID, but nobody has told it a client URL. */
+/** A wiped founder that restarts with its old flags reports the old cluster ID, but its member list has no client URLs. */
 function isRunning(answer: PeerAnswer): answer is RunningPeer {
   const members = answer.cluster?.members ?? [];
   return members.some(({ peerUrls, clientUrls }) => peerUrls.length > 0 && clientUrls.length > 0);

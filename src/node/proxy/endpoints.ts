@@ -23,7 +23,7 @@ export class Endpoint {
   mismatch: string | undefined;
   /** Why the last request failed, until the failure wait ends or a connection succeeds. */
   failure: string | undefined;
-  /** Why the member fails its health check, for as long as another one does better. */
+  /** Why the member fails its health check. It stays unset if all members fail alike, as during an election. */
   illness: string | undefined;
   /** False during the failure wait, in which no request tries it. */
   isAvailable = true;

@@ -1,6 +1,6 @@
 /**
- * Leaves members that cannot serve. A member whose disk hangs, or that is cut off from the others, still accepts
- * connections and names its cluster, so only its `/health` shows that its clients would be better off elsewhere.
+ * Moves clients away from members that cannot serve. A member whose disk hangs, or that is cut off from the others, still
+ * accepts connections and reports the right cluster ID. Only its `/health` shows the problem.
  */
 
 import type { Logger } from "pino";

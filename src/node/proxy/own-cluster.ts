@@ -117,7 +117,7 @@ export class OwnCluster {
     health.run().catch((error: unknown) => logBug(logger, "check the members' health", error));
   }
 
-  /** A report's cluster wins even if the old one still answers, because a recovery has replaced that one. */
+  /** After a recovery, the report names a new cluster ID. We follow it, even if members of the old cluster still answer. */
   #followReport(): void {
     const report = this.#options.source.readReport?.(this.#refusal !== undefined);
     if (report === undefined) return;
@@ -157,7 +157,7 @@ export class OwnCluster {
         clientUrls: each.clientUrls.filter((url) => !isOwnUrl(url, listeners)),
       })),
     );
-    // A silent member that has been removed would keep its connections open forever.
+    // A member hangs, and is removed from the cluster. It never closes its connections, so we do, and its clients reconnect.
     for (const endpoint of before)
       if (!this.endpoints.all.includes(endpoint)) disconnect("the member has left the cluster", endpoint.url);
     for (const url of this.#answers.keys()) if (!peerUrls.includes(url)) this.#answers.delete(url);

@@ -97,8 +97,8 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
         return await sendBody(request, body, incoming);
       } catch (error) {
         if (signal.aborted) break;
-        // A member that has just closed an idle connection may still be healthy. So may one that has not taken a whole
-        // streamed body, which any client can bring about.
+        // Two failures do not count against the member. It may have closed an idle connection just as we reused it. Or a
+        // streamed body may have broken off, which a client can cause on purpose to get a healthy member marked unavailable.
         const isStale = request.reusedSocket && STALE_CODES.has(getErrorCode(error));
         if (isStale || body.isComplete) upstream.closeIdle(endpoint.url);
         if (!isStale && body.isComplete) {

@@ -75,7 +75,8 @@ export class Upstream {
         return;
       }
       running++;
-      // A distant member needs longer every time. If it always lost, the proxy would never have a connection to reuse.
+      // A distant member may always need more than ATTEMPT_DELAY_MS. Another member would then win every race, and the proxy
+      // would never get a connection to reuse for this endpoint. So allow twice the time that it took last.
       timer = setTimeout(() => void attemptNext(), Math.max(ATTEMPT_DELAY_MS, 2 * endpoint.connectMs));
       const startedAtMs = performance.now();
       try {

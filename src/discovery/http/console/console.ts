@@ -102,7 +102,7 @@ export function createConsole(services: HttpServices): App {
   app.get("/admin/sign-in", (c) => seeOther(`${getRootPath(c)}admin`));
   app.get("/admin/list", async (c) => {
     const query = readListQuery(getQueryParameters(c));
-    // The other lists use the scan only for the number on its tab, which is not worth reading a large registry.
+    // The other lists only need the scan for the count on the "Needs attention" tab. In a large registry, we omit that count.
     const stats = await readStats(discovery);
     const isSmall = stats !== undefined && stats.clusters < SCAN_LIMITS.stepTokens;
     const attention = isSmall || usesScan(query) ? await scan.read() : undefined;

@@ -147,7 +147,7 @@ export function renderStatusBadge(cluster: TokenCluster, now: number): Markup {
     listed: ["good", "In DNS"],
     founding: ["pending", "Waiting for founders"],
     abandoned: ["warning", "Never formed"],
-    // The health has its own badge above, so these only remain for a healthy cluster with a vacancy.
+    // An unhealthy cluster got its badge above. In these phases, we only get here if it is healthy but lacks a member.
     unreported: ["warning", "Incomplete"],
     running: ["warning", "Incomplete"],
   };

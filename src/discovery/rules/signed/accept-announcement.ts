@@ -95,8 +95,8 @@ function hasRoom(
 ): boolean {
   if (earlier === undefined)
     return all.length < slots && (!isIdle(message) || all.filter(isIdle).length < slots / 2);
-  // A former member may announce that it is now waiting, but it cannot keep a reserved slot by repeating that
-  // announcement.
+  // A member that holds a reserved slot may leave the cluster, and announce that it is now waiting. We accept that once. Its
+  // repeats only pass if it is within the waiting machines' half of the slots, so that the reserved slot expires.
   if (message.kind !== "waiting" || !isIdle(earlier)) return true;
   return all.filter((each) => each.kind === "waiting" || each === earlier).indexOf(earlier) < slots / 2;
 }

@@ -175,14 +175,17 @@ function acceptRegistration(
   if (stored.some((each) => supersedes(each, message))) return { state: cluster };
   checkClock(message, moment);
   checkWindow(descriptor, moment);
-  // Founders check the protection themselves, but they cannot see another founder that registers at the same time.
+  // Each founder compares its TLS protection with the registered founders' before it registers. Two founders that register at
+  // the same moment do not see each other, so we compare them again here.
   const others = stored.filter((each) => each.nonce !== message.nonce && !isSameFounder(each, message));
   if (message.protection !== undefined) checkFounderProtection(message.protection, others);
-  // No member starts before the token is complete, so a founder with a new name or address can give up its old slot.
+  // A founder has registered, and comes back with the same nonce but a new name or address. Drop its old registration. That is
+  // safe, because no member starts before the token is complete.
   const oldRank = stored.findIndex((each) => each.nonce === message.nonce && !isSameFounder(each, message));
   const members = cluster.members.filter((_, rank) => rank !== oldRank);
   const plan = registerMember({ ...cluster, members }, toRegisterRequest(message, from), moment);
-  // A founder that has registered at the same time as the others has not called them yet. It does so and tries again.
+  // This registration would complete the cluster, but the founder has not reached enough of the others for a majority. That
+  // happens if they registered after it last looked. Store nothing, so that it calls them and registers again.
   if (isComplete(plan.cluster) && !reachesMajority(message.reached ?? cluster.size, cluster.size))
     return { state: cluster };
   const registrations = cluster.signed.registrations

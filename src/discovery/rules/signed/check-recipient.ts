@@ -43,8 +43,9 @@ export function checkRecipient(state: TokenRecord | undefined, { message, public
 }
 
 /**
- * Checks the URL to which a deletion was sent. A service that the token no longer uses could relay our challenge as its
- * own, but it cannot change the URL that the operator typed.
+ * Checks the URL to which a deletion was sent. Suppose that a cluster has moved here, and its operator deletes the token at the
+ * old service. That service could hand out our challenge as its own, and forward the signed deletion to us. But the signature
+ * also covers the URL that the operator typed, so we can tell.
  */
 function checkOrigin(cluster: TokenCluster, origin: string, publicUrl: string | undefined): void {
   const used = (getStoredReport(cluster) ?? getStoredDescriptor(cluster))?.to?.origin ?? origin;
