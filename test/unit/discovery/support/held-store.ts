@@ -44,7 +44,7 @@ export class HeldStore {
           this.loads.push(
             ...txn.success.flatMap((each) =>
               each.type === "range"
-                ? each.key.startsWith(layout.tokens.key)
+                ? each.key.startsWith(layout.tokens.key) && each.key !== layout.tokens.key
                   ? each.key.slice(layout.tokens.key.length)
                   : []
                 : [],

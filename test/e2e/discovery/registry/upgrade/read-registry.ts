@@ -17,7 +17,9 @@ const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
   // An edit's steps link to the guide instead of repeating it.
   [/"steps": \[\n[^]*?\n *\]/g, '"steps": …'],
   // The status has the token's settings.
-  [/ *"settings": \{\n[^]*?\n *\},\n/g, ""],
+  [/(?:\n *)?"settings": ?\{[^}]*\},/g, ""],
+  // 0.7 said this of any DNS token that its key would not derive again.
+  [/^X-Quorate-Warning: this token is older than quorate 0\.7.*\n/gm, ""],
 ];
 
 function hideNewFeatures(text: string): string {

@@ -86,11 +86,11 @@ test.concurrent("a SQLite registry whose format is too old is rejected and left 
   const old = await site.serve("previous", store);
   await old.program.stop();
   const database = new DatabaseSync(store.file);
-  database.exec("PRAGMA user_version = 19");
+  database.exec("PRAGMA user_version = 20");
   database.close();
   const bytes = readFileSync(store.file);
   const upgrade = await site.beginUpgrade(store);
-  await upgrade.waitForOutput(/format 19.*quorate 0\.6/s);
+  await upgrade.waitForOutput(/format 20.*upgrade to quorate 0\.7 first/s);
   expect((await upgrade.waitForExit()).code).toBeGreaterThan(0);
   expect(readFileSync(store.file).equals(bytes)).toBe(true);
 });
