@@ -7,7 +7,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { findSrvMembers } from "./srv-members.ts";
 
-/** What a token, a list or the SRV records tell a proxy at its first start. */
+/** The peers that a proxy finds in its token, its list or the SRV records at its first start. */
 export interface FirstPeers {
   readonly peerUrls: readonly string[];
   /** The ID of the cluster if these members have founded it. It identifies the cluster even after most have left. */
