@@ -18,7 +18,7 @@ import { rejectUsedKey } from "#discovery/rules/idempotency.ts";
 import { rejectCursor } from "#discovery/rules/rejection.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { assert, must } from "#lib/assert.ts";
-import { EnvironmentError, InvariantError } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, InvariantError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createThrottledLog, type LogLine } from "#lib/log/throttled-log.ts";
 import { ChangeListeners } from "../change-listeners.ts";
@@ -69,7 +69,8 @@ const SCAN_ROWS = 100;
 type PendingChange = StoreChange & { readonly stored: PromiseWithResolvers<void> };
 
 /**
- * Opens or creates the registry file and migrates it to the newest schema.
+ * Opens or creates the registry file and migrates it to the newest schema. On a full disk, an existing registry still
+ * opens, because clusters depend on its DNS names. Its changes and `checkWritable` fail until there is room.
  * @throws EnvironmentError registry_in_use, registry_newer, registry_older, registry_foreign, registry_not_a_database,
  *   registry_corrupt, registry_unfinished, registry_read_only, registry_unwritable, disk_full, disk_error.
  */
@@ -82,7 +83,10 @@ export async function openSqliteRegistry(
   try {
     db = openRegistryFile(path, logger);
     const registry = new SqliteRegistry(db, logger.child({ caller: "discovery/registry" }), cacheBytes);
-    await registry.checkWritable();
+    await registry.checkWritable().catch((error: unknown) => {
+      if (!isDiskFault(error)) throw error;
+      logger.error({ error }, "the registry cannot be written, so the service only answers reads for now");
+    });
     return registry;
   } catch (error) {
     db?.close();
@@ -101,6 +105,8 @@ export class SqliteRegistry implements Registry {
   /** Durable states. Without it, every request for a large token would parse its record, and keep its own copy. */
   readonly #cache: LRUCache<Token, TokenRecord>;
   #journal: SqliteJournal | undefined;
+  /** Set while the journal's start is still to be written. No change may be decided before that. */
+  #unstartedJournal: { readonly zoneSettings: string | undefined } | undefined;
   #pending: PendingChange[] = [];
   #nextCommitAt = 0;
   #durableIndex: number;
@@ -133,6 +139,7 @@ export class SqliteRegistry implements Registry {
 
   /** A registration needs nothing special, because no other front end could receive the member's retry. */
   async update<T>(token: Token, decide: Decide<T>, options?: UpdateOptions): Promise<Updated<T>> {
+    this.#ensureJournal();
     let state: TokenRecord | undefined;
     if (options?.isNew !== true) state = this.#findPending(token)?.after ?? this.load(token);
     let result: T;
@@ -338,19 +345,33 @@ export class SqliteRegistry implements Registry {
     return String(createdIndex);
   }
 
-  /** Starts or ends the journal (see `SqliteJournal.start`). A service calls this once, before any other write. */
-  startJournal(zoneSettings: string | undefined): Promise<void> {
-    return this.#run(() => {
-      const { journal, index } = this.#transact(() => SqliteJournal.start(this.#db, this, zoneSettings));
-      this.#journal = journal;
-      this.#durableIndex = index;
-      this.#assignedIndex = index;
+  /**
+   * Starts or ends the journal (see `SqliteJournal.start`). A service calls this once, before any other write. If the
+   * disk is full, the start is made up for later, and the secondaries keep their copy until then.
+   */
+  async startJournal(zoneSettings: string | undefined): Promise<void> {
+    this.#unstartedJournal = { zoneSettings };
+    await this.#run(() => this.#ensureJournal()).catch((error: unknown) => {
+      if (!isDiskFault(error)) throw error;
     });
   }
 
+  #ensureJournal(): void {
+    if (this.#unstartedJournal === undefined) return;
+    const { zoneSettings } = this.#unstartedJournal;
+    const { journal, index } = this.#transact(() => SqliteJournal.start(this.#db, this, zoneSettings));
+    this.#unstartedJournal = undefined;
+    this.#journal = journal;
+    this.#durableIndex = index;
+    this.#assignedIndex = index;
+  }
+
   readVersion(onDamaged: OnDamaged): Promise<RegistryVersion> {
-    const journal = must(this.#journal, () => "a zone transfer from a registry without a journal");
-    return Promise.resolve(journal.getVersion(this.index, onDamaged));
+    return this.#run(() => {
+      this.#ensureJournal();
+      const journal = must(this.#journal, () => "a zone transfer from a registry without a journal");
+      return journal.getVersion(this.index, onDamaged);
+    });
   }
 
   // ---- housekeeping
@@ -417,6 +438,8 @@ export class SqliteRegistry implements Registry {
 
   saveTime(time: number, systemTime = time): Promise<number | undefined> {
     return this.#run(() => {
+      // This runs regularly, so the secondaries also catch up if no token changes after the disk has been cleared.
+      this.#ensureJournal();
       const previous = this.#sql.savedTime.get()?.system_time ?? undefined;
       this.#transact(() => this.#sql.saveTime.run(time, systemTime));
       return previous;
@@ -460,6 +483,11 @@ export class SqliteRegistry implements Registry {
   async close(): Promise<void> {
     await this.#run(() => this.#db.close());
   }
+}
+
+/** SQLite reports an exceeded quota as an I/O error. */
+function isDiskFault(error: unknown): boolean {
+  return hasCode(error, "disk_full") || hasCode(error, "disk_error");
 }
 
 function parseCursor(cursor = "0"): number {
