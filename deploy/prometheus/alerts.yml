@@ -178,11 +178,11 @@ groups:
           summary: "the discovery service on {{ $labels.instance }} cannot store registrations: see its /health for the reason"
 
       - alert: DiscoveryStorageLow
-        expr: quorate_storage_bytes{of="free"} < ignoring (of) 0.1 * quorate_storage_bytes{of="limit"}
+        expr: quorate_storage_bytes{of="free"} < ignoring (of) 0.25 * quorate_storage_bytes{of="limit"}
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "the registry of {{ $labels.instance }} is nearly full and will reject new tokens: delete tokens, or add space"
+          summary: "the registry of {{ $labels.instance }} is three quarters full, and will reject new tokens: add space, or run quorate token purge --label for test clusters"
 
       - alert: DiscoveryStorageShareLow
         expr: >

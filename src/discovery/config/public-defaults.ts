@@ -28,7 +28,7 @@ export function buildPublicDefaults(host: string): Readonly<Record<string, strin
     "max-size": "9",
     "max-permanent-tokens": "50",
     "token-ttl": "24h",
-    "report-ttl": "720h",
+    "cluster-ttl": "720h",
     "rate-limit": "2",
     "client-limit": "200",
     "dns-rate-limit": "200",

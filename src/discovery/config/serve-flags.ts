@@ -96,7 +96,7 @@ export const SERVE_FLAGS = {
       each: parseNetworkText,
     }),
     "rate-limit": integer(
-      "maximum new tokens per second per address (IPv6: /64), and ten times as many per network (/24 or /48); 0 is unlimited, and lets one network fill the registry",
+      "maximum new tokens per second per address (IPv6: /64), and ten times as many per network (/24 or /48); 0 is unlimited, and lets one network fill even a public registry",
       1000,
       0,
       1_000_000,
@@ -153,7 +153,7 @@ export const SERVE_FLAGS = {
     "data-dir": withFormerName("data", text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "storage-limit": integer(
-      "maximum size of the registry in MiB, of which one network may use about a sixteenth; 0 means half of the free disk space or of etcd's quota, up to 4096",
+      "maximum size of the registry in MiB; 0 means half of the free disk space or of etcd's quota, up to 4096",
       0,
       0,
       1_000_000_000,
@@ -165,16 +165,20 @@ export const SERVE_FLAGS = {
       1_000_000,
     ),
     "token-ttl": duration(
-      "lifetime of a token without a member list or a domain, from its creation",
+      "how long a token may wait for its members; a custom token expires after this time even if it is complete",
       "168h",
       1000,
       LIFETIME_MS_MAX,
     ),
-    "report-ttl": duration(
-      "lifetime of a signed token, from its last report; 0s is unlimited",
-      "0s",
-      0,
-      LIFETIME_MS_MAX,
+    // Version 0.9 deletes the former name.
+    "cluster-ttl": withFormerName(
+      "report-ttl",
+      duration(
+        "how long a token lasts after its cluster is complete, or after a signed cluster's last report; 0s is unlimited",
+        "0s",
+        0,
+        LIFETIME_MS_MAX,
+      ),
     ),
     "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },
@@ -281,8 +285,8 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     clientLimit: values.clientLimit,
     memory: planMemory(values.memoryLimit === 0 ? undefined : values.memoryLimit * 1024 * 1024),
     storageBytesMax: values.storageLimit === 0 ? undefined : values.storageLimit * 1024 * 1024,
-    permanentTokensMax: values.maxPermanentTokens,
-    trustsClients: values.rateLimit === 0,
+    permanentTokensMax: values.rateLimit === 0 ? undefined : values.maxPermanentTokens,
+    trustsClients: publicHost === undefined || values.rateLimit === 0,
     waitTimeoutMs: values.waitTimeout,
     tls:
       values.certFile === ""
@@ -304,7 +308,7 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     etcd: readStoreOptions(values, given),
     maxSize: values.maxSize,
     tokenTtlMs: values.tokenTtl,
-    reportTtlMs: values.reportTtl === 0 ? undefined : values.reportTtl,
+    clusterTtlMs: values.clusterTtl === 0 ? undefined : values.clusterTtl,
     gcIntervalMs: values.gcInterval,
     allowCustomTokens: values.allowCustomTokens,
     listenDns: values.listenDns,

@@ -30,7 +30,8 @@ export function monitoringRoutes(services: HttpServices, checkHealth: HealthChec
     const reason = await checkHealth();
     if (reason !== undefined) return plainTextError(503, `registrations cannot be stored: ${reason}`);
     // A full registry only adds a warning. Existing tokens still work, and a failed check would restart the container.
-    return plainText("OK", buildWarningHeader([discovery.storage.state.problem ?? []].flat()));
+    const { problem, warning } = discovery.storage.state;
+    return plainText("OK", buildWarningHeader([problem ?? warning ?? []].flat()));
   });
 
   // A full store is still ready for traffic, because waiting members need their reads.

@@ -50,8 +50,10 @@ export function siteRoutes({ options, urls }: HttpServices, pages: BrowserPages)
 
 function formatUsage(
   baseUrl: string,
-  { contact, tokenTtlMs, privateMetrics }: HttpServices["options"],
+  { contact, tokenTtlMs, clusterTtlMs, privateMetrics }: HttpServices["options"],
 ): string {
+  const afterCompletion =
+    clusterTtlMs === undefined ? "until you delete it" : `for ${formatExactDuration(clusterTtlMs)}`;
   return `quorate ${VERSION}: discovery and bootstrap for etcd clusters
 
 GET /new?size=3     create a token and return its discovery URL
@@ -66,8 +68,8 @@ Start each member with one of:
 
 etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token.
 
-A token and its DNS names expire after ${formatExactDuration(tokenTtlMs)}. Members that boot with --discovery-srv need
-those names for life, so list all of them with /new?member=NAME=URL&member=… Such a DNS token never expires.
+A token may wait ${formatExactDuration(tokenTtlMs)} for its members, and then lasts ${afterCompletion}, with its DNS names.
+To boot with --discovery-srv, list all members with /new?member=NAME=URL&member=… Such a DNS token never expires.
 Edit it with PUT /TOKEN/members/NAME?url=URL and DELETE /TOKEN/members/NAME.
 
 Open this page in a browser to see what the service stores.

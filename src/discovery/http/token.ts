@@ -119,14 +119,14 @@ export async function readToken(
   });
 }
 
-async function readDomain({ dns }: HttpServices, c: HttpContext): Promise<Response> {
+async function readDomain({ discovery, dns }: HttpServices, c: HttpContext): Promise<Response> {
   c.set("errorFormat", "text");
   const { cluster } = await findLiveToken(c);
   if (dns === undefined)
     throw new V2Rejection("keyNotFound", "this service does not serve DNS; start it with --listen-dns");
   const domain = dns.getDomain(cluster);
   if (domain === undefined) throw new V2Rejection("keyNotFound", NO_DNS_NAME);
-  return plainText(`${domain}\n`, { [LIFETIME_HEADER]: describeLifetime(cluster) });
+  return plainText(`${domain}\n`, { [LIFETIME_HEADER]: describeLifetime(discovery.rules, cluster) });
 }
 
 async function readZoneFile(

@@ -23,6 +23,8 @@ export interface Space {
   /** The size at which writes fail: etcd's quota, or the file plus the free disk. Undefined if the store does not say. */
   readonly capacity: number | undefined;
   readonly used: number;
+  /** The size of SQLite's whole file system. */
+  readonly diskBytes?: number;
 }
 
 /** The old versions of tokens, which etcd keeps until a compaction. */

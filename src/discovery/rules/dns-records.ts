@@ -5,7 +5,7 @@
 
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { listUnhealthyMembers } from "#discovery-api/signed/reported-health.ts";
-import { isComplete, isPermanent, type TokenCluster } from "./cluster.ts";
+import { isComplete, type TokenCluster } from "./cluster.ts";
 import { getWantedSize, hasReported, listCurrentMembers } from "./current-members.ts";
 import { getStoredReport } from "./signed/stored-messages.ts";
 
@@ -14,7 +14,7 @@ export interface PublishedCluster extends Pick<TokenCluster, "token" | "kind" | 
   /** The number of voting members that the cluster wants. */
   readonly size: number;
   readonly isComplete: boolean;
-  /** Whether it is an open token that expires. A signed token lasts as long as its cluster. */
+  /** Whether it is an open token that has an expiry. A signed token lasts as long as its cluster. */
   readonly expires: boolean;
   readonly hasReported: boolean;
   /** The current members, without proxies. */
@@ -29,7 +29,7 @@ export function toPublishedCluster(cluster: TokenCluster): PublishedCluster {
     settings: cluster.settings,
     size: getWantedSize(cluster),
     isComplete: isComplete(cluster),
-    expires: cluster.kind === "open" && !isPermanent(cluster),
+    expires: cluster.kind === "open" && cluster.expiresAt !== undefined,
     hasReported: hasReported(cluster),
     members: listCurrentMembers(cluster),
     unhealthyIds: listUnhealthyMembers(getStoredReport(cluster)?.health),

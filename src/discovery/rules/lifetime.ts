@@ -1,7 +1,11 @@
-/** How long a token lasts: what we tell its users about that, and the rule for postponing its expiry. Pure. */
+/**
+ * How long a token lasts, and what we tell its users about that. A token may wait for its founders for `--token-ttl`.
+ * After that, its cluster may need it for years, because new proxies start from its URL and clients read its SRV records. Pure.
+ */
 import { formatDuration } from "#lib/flags/flags.ts";
-import { type FoundingCluster, getExpiry, isPermanent, type TokenCluster } from "./cluster.ts";
+import { type FoundingCluster, getExpiry, isComplete, isPermanent, type TokenCluster } from "./cluster.ts";
 import { rejectRequest } from "./rejection.ts";
+import type { Rules } from "./rule-inputs.ts";
 
 /** Ten years. A longer lifetime is assumed to be a mistake. */
 export const LIFETIME_MS_MAX = 87_600 * 3_600_000;
@@ -10,46 +14,70 @@ export const LIFETIME_MS_MAX = 87_600 * 3_600_000;
 export const PERMANENT_DELETION_RISK =
   "members that booted with --discovery-srv can no longer find each other without the DNS names, and clients that use those names fail";
 
-/** Says until when a token and its DNS names last, and who needs them. The text is ASCII, so it fits into a header. */
-export function describeLifetime(cluster: TokenCluster): string {
-  const expiresAt = getExpiry(cluster);
-  const end = expiresAt === undefined ? "never expire" : `expire at ${new Date(expiresAt).toISOString()}`;
-  return `this token and its DNS names ${end}; ${describeDependents(cluster)}`;
+/** The warning before tokens are purged by their age, without a label. */
+export const AGE_PURGE_RISK =
+  "the oldest tokens often belong to production clusters, whose new proxies and DNS clients need them; select tokens by label instead";
+
+/**
+ * Returns the expiry of a token whose cluster has just completed or reported. It never shortens the lifetime, so it does
+ * not undo an extension.
+ */
+export function computeExpiryInUse(
+  { clusterTtlMs }: Rules,
+  cluster: FoundingCluster,
+  now: number,
+): number | undefined {
+  if (keepsExpiry(cluster)) return cluster.expiresAt;
+  if (clusterTtlMs === undefined || isPermanent(cluster)) return undefined;
+  return Math.max(cluster.expiresAt ?? 0, now + Math.round(clusterTtlMs));
 }
 
-/** Says who needs the token after the bootstrap, and so what fails without it. Callers put it after the expiry time. */
-export function describeDependents(cluster: TokenCluster): string {
+/** A custom token expires even if it is complete, because a name such as `ci/nightly` must become free again. */
+function keepsExpiry(cluster: TokenCluster): boolean {
+  return cluster.kind === "open" && cluster.isCustom;
+}
+
+/** Whether the token only expires at its date if its founders have not all registered by then. */
+export function isExpiryProvisional(cluster: TokenCluster): boolean {
+  return getExpiry(cluster) !== undefined && !isComplete(cluster) && !keepsExpiry(cluster);
+}
+
+/** Says until when a token and its DNS names last, and who needs them. The text is ASCII, so it fits into a header. */
+export function describeLifetime(rules: Rules, cluster: TokenCluster): string {
+  const expiresAt = getExpiry(cluster);
+  const end = expiresAt === undefined ? "never expire" : `expire at ${new Date(expiresAt).toISOString()}`;
+  const condition = isExpiryProvisional(cluster) ? " unless the cluster is complete by then" : "";
+  return `this token and its DNS names ${end}${condition}; ${describeNeed(rules, cluster)}`;
+}
+
+/** Says how long a waiting token lasts once it is complete, or else who needs it. Callers put it after the expiry time. */
+export function describeNeed({ clusterTtlMs }: Rules, cluster: TokenCluster): string {
+  if (isExpiryProvisional(cluster)) {
+    if (clusterTtlMs === undefined) return "once it is complete, they never expire";
+    const renewal = cluster.kind === "signed" ? " after its last report" : "";
+    return `once it is complete, they last for at least ${formatDuration(clusterTtlMs)}${renewal}`;
+  }
   if (cluster.kind === "signed")
     return cluster.expiresAt === undefined
       ? "new machines and clients that use DNS need them, but members restart without them"
       : "new machines and clients that use DNS need them, and the cluster's reports postpone that time";
-  return isPermanent(cluster)
-    ? "members that boot with --discovery-srv need the names for as long as they run, so delete the token only when its cluster is gone"
-    : "members that boot from the discovery URL restart without them, but anything that uses --discovery-srv stops working then; a token that was created with member=NAME=URL never expires";
+  if (isPermanent(cluster))
+    return "members that boot with --discovery-srv need the names for as long as they run, so delete the token only when its cluster is gone";
+  return "new proxies and anything that uses --discovery-srv need them, but members that booted from the discovery URL restart without them";
 }
 
 /**
- * Postpones a token's expiry by `byMs`. Uses no index.
+ * Postpones a token's expiry by `byMs`, and returns a token that never expires as it is. Uses no index.
  * @throws RefusedError bad_extension.
  */
-export function extendCluster(
-  cluster: TokenCluster,
-  byMs: number,
-  now: number,
-): FoundingCluster & { readonly expiresAt: number } {
-  if (cluster.kind === "dns" || cluster.expiresAt === undefined)
-    rejectRequest(
-      "bad_extension",
-      `this token ${isPermanent(cluster) ? "is permanent" : "belongs to a running cluster"} and never expires, so it needs no extension`,
-    );
+export function extendCluster(cluster: TokenCluster, byMs: number, now: number): TokenCluster {
+  if (cluster.kind === "dns" || cluster.expiresAt === undefined) return cluster;
   const expiresAt = cluster.expiresAt + Math.round(byMs);
   if (expiresAt - now > LIFETIME_MS_MAX)
     rejectRequest(
       "bad_extension",
       `another ${formatDuration(byMs)} would keep this token for more than ten years`,
-      {
-        advice: "choose a shorter time",
-      },
+      { advice: "choose a shorter time" },
     );
   return { ...cluster, expiresAt };
 }

@@ -16,7 +16,7 @@ export interface DiscoveryOptions extends StorageOptions {
   readonly mintToken?: () => Token;
   /** Default: a week. */
   readonly tokenTtlMs?: number;
-  readonly reportTtlMs?: Rules["reportTtlMs"];
+  readonly clusterTtlMs?: Rules["clusterTtlMs"];
   /** The largest `size` of a token, in voting members. Default: 100. */
   readonly maxSize?: number;
   /** Domains that clusters may own, including subdomains. Default: none. */

@@ -47,7 +47,7 @@ export interface EvictorOptions {
   readonly now: () => number;
   /** Without this, only a call of `evict` starts a round. */
   readonly isAutomatic: boolean;
-  /** If set, nothing is evicted. */
+  /** If set, as on a private service, nothing is evicted. */
   readonly trustsClients: boolean;
   /** Drops the tombstones that are due. */
   readonly collectExpired: () => Promise<void>;
@@ -67,7 +67,7 @@ export class Evictor {
   constructor(options: EvictorOptions) {
     this.#options = options;
     this.#logger = options.logger.child({ caller: "discovery/service/evictor" });
-    if (options.isAutomatic) this.#scheduleCheck(CHECK_INTERVAL_MS);
+    if (options.isAutomatic && !options.trustsClients) this.#scheduleCheck(CHECK_INTERVAL_MS);
   }
 
   /**
@@ -174,7 +174,7 @@ export class Evictor {
     // After its start, a front end adds up all tokens. Until it is done, the wrong network could look the largest.
     if (trustsClients || registry.usage.isCounting) return { total: 0, protected: 0 };
     const { total } = registry.usage.sums;
-    const { strangersLimit, protectedLimit } = storage.sizes;
+    const { strangersLimit, protectedLimit } = storage.ownSizes;
     const getShortage = (used: number, room: number): number =>
       used > room * EVICT_ABOVE ? used - room * EVICT_UNTIL : 0;
     return {
@@ -185,7 +185,7 @@ export class Evictor {
 
   async #runRound(): Promise<void> {
     const { registry, storage, now } = this.#options;
-    const { smallNetwork } = storage.sizes;
+    const { smallNetwork } = storage.ownSizes;
     const shortages = this.#getShortages();
     // A network weighs only its base bytes, because anybody with a token's URL can add to its extra bytes.
     const heavy: { network: string; weight: number; protectedBytes: number }[] = [];

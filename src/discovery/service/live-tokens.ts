@@ -188,7 +188,7 @@ function matchesQuery(cluster: TokenCluster, query: TokenQuery, now: number): bo
     (state === undefined || state === getClusterState(cluster)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs) &&
-    (refused !== true || listOpenRefusals(cluster).length > 0) &&
+    (refused !== true || listOpenRefusals(cluster, now).length > 0) &&
     hasWords(cluster, query.words ?? []) &&
     (hash === undefined || hash === hashToken(cluster.token))
   );

@@ -18,12 +18,12 @@ const VALUES = ADDRESSES.map((address, at) => `infra${at}=http://${address}:2380
 const ENDPOINT = "http://10.0.1.10:2379";
 
 /** Opens a namespace whose resolver is the service. */
-async function openSite(context: TestContext, tokenTtl: string) {
+async function openSite(context: TestContext, ttl: string) {
   const [lab, [, etcd]] = openLab(context, requireBoth(namespaces, etcd35));
   const place = await openNamespace(lab, { addresses: ADDRESSES, nameserver: "127.0.0.1" });
   const keyFile = join(lab.dir, "admin.key");
   writeFileSync(keyFile, `admin ${"5f1c9e02b7a4d863".repeat(3)}\n`, { mode: 0o600 });
-  const flags = ["--token-ttl", tokenTtl, "--gc-interval=200ms", "--admin-key", keyFile];
+  const flags = ["--token-ttl", ttl, "--cluster-ttl", ttl, "--gc-interval=200ms", "--admin-key", keyFile];
   const service = await Quorate.start(lab, { place, flags, port: 8087, dns: "127.0.0.1:53" });
   let members: readonly Member[] = [];
   const stopAll = () => Promise.all(members.map(({ program }) => program.stop("SIGKILL")));
@@ -83,8 +83,13 @@ test("a cluster that booted from DNS restarts after other tokens have expired", 
 test("doctor warns a member that boots from the records of a token that expires", async (context) => {
   const { service, examineMember } = await openSite(context, "1h");
   const expiring = await service.newToken();
-  for (const [at, value] of VALUES.entries())
-    await service.curl("--fail-with-body", "-XPUT", "-d", `value=${value}`, `${expiring}/${at + 1}`);
+  const register = (at: number) =>
+    service.curl("--fail-with-body", "-XPUT", "-d", `value=${VALUES[at]}`, `${expiring}/${at + 1}`);
+  await register(0);
+  expect(await examineMember(await service.fetchDomain(expiring))).toMatchObject({
+    names_expire: containing("is still waiting for members"),
+  });
+  for (const at of [1, 2]) await register(at);
   expect(await examineMember(await service.fetchDomain(expiring))).toMatchObject({
     names_expire: containing("belongs to a token that expires"),
   });

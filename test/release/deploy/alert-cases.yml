@@ -138,18 +138,18 @@ tests:
       - series: quorate_storage_bytes{instance="a", of="limit"}
         values: 100x15
       - series: quorate_storage_bytes{instance="a", of="free"}
-        values: 9x15
+        values: 24x15
       - series: quorate_storage_bytes{instance="b", of="limit"}
         values: 100x15
       - series: quorate_storage_bytes{instance="b", of="free"}
-        values: 11x15
+        values: 26x15
     alert_rule_test:
       - eval_time: 12m
         alertname: DiscoveryStorageLow
         exp_alerts:
           - exp_labels: { severity: ticket, instance: a }
             exp_annotations:
-              summary: "the registry of a is nearly full and will reject new tokens: delete tokens, or add space"
+              summary: "the registry of a is three quarters full, and will reject new tokens: add space, or run quorate token purge --label for test clusters"
 
   - name: permanent tokens have nearly used up their share of one registry, and signed tokens of another
     interval: 1m

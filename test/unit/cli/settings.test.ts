@@ -22,7 +22,7 @@ const RELEASED_SERVE_FLAGS = `
   public contact acme-directory acme-eab-kid acme-eab-hmac-key-file listen-http public-url trust-proxy
   rate-limit client-limit wait-timeout cert-file key-file client-cert-auth trusted-ca-file
   client-crl-file new-key admin-key private-metrics require-owner-key data-dir data max-size
-  storage-limit token-ttl report-ttl gc-interval allow-custom-tokens store store-endpoints store-srv
+  storage-limit token-ttl cluster-ttl gc-interval allow-custom-tokens store store-endpoints store-srv
   store-prefix store-cacert store-cert store-key store-user store-password-file store-password
   listen-dns dns-zone dns-allow-domain dns-caa dns-client-port dns-rate-limit
   dns-name-server dns-name-server-address dns-secondary dns-allow-transfer log-level log-format

@@ -10,7 +10,7 @@ import { getFreePort } from "#test/support/ports.ts";
 
 const ZONE = "discovery.internal";
 const TTL_MS = 5000;
-const TTL = `--token-ttl=${TTL_MS}ms`;
+const TTL = [`--token-ttl=${TTL_MS}ms`, `--cluster-ttl=${TTL_MS}ms`];
 
 function query(lab: Lab, server: string, ...question: readonly string[]): Promise<string> {
   const [host, port = ""] = server.split(":");
@@ -37,7 +37,7 @@ test.for([
   const [lab] = openLab(context, findProgram("dig"));
   const dns = `127.0.0.1:${await getFreePort()}`;
   const clock = new ProgramClock(lab);
-  const service = await Quorate.start(lab, { env: clock.env, dns, flags: [TTL, ...flags] });
+  const service = await Quorate.start(lab, { env: clock.env, dns, flags: [...TTL, ...flags] });
   const { url, domain } = await createToken(service);
   const listStatuses = async (name: string, type: string): Promise<string[] | null> => {
     const answers = await query(lab, dns, name, type, "+notcp", name, type, "+tcp");
@@ -58,7 +58,10 @@ test("a secondary drops a token's names when the token expires", async (context)
   const port = await getFreePort();
   const secondary = `127.0.0.1:${port}`;
   const clock = new ProgramClock(lab);
-  const service = await Quorate.start(lab, { env: clock.env, flags: [TTL, `--dns-secondary=${secondary}`] });
+  const service = await Quorate.start(lab, {
+    env: clock.env,
+    flags: [...TTL, `--dns-secondary=${secondary}`],
+  });
   const config = join(lab.dir, "named.conf");
   writeFileSync(
     config,

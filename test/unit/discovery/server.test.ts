@@ -112,9 +112,9 @@ test("--allow-custom-tokens=false rejects custom tokens over HTTP and gRPC", asy
   await expect(put).rejects.toThrow("custom tokens are disabled");
 });
 
-test("a signed token lasts for --report-ttl after its last report", async () => {
+test("a signed token lasts for --cluster-ttl after its last report", async () => {
   stopClock("Date");
-  const { url, admin } = await startService(["--report-ttl=48h"]);
+  const { url, admin } = await startService(["--cluster-ttl=48h"]);
   const key = new TokenKey();
   const body = JSON.stringify(key.sign(report(Date.now(), 1)));
   await fetch(`${url}/${key.token}?signed`, { method: "POST", body });

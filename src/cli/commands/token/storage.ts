@@ -1,7 +1,7 @@
 /** `quorate token networks` shows who uses a service's storage, and `quorate token purge` deletes tokens in bulk. */
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { NETWORK_FILTERS, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
-import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
+import { AGE_PURGE_RISK, PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import {
   NETWORKS_MAX,
   type StorageUse,
@@ -55,12 +55,14 @@ which are the records of deleted and expired tokens, are included.
 
 The command keeps protected tokens unless you add --include-protected. A token is protected if it is
 new, is in the middle of a bootstrap, belongs to a cluster that keeps reporting, is permanent, or
-was created with a key.
+was created with a key. A complete token is not protected, although its cluster may still need it,
+so never select tokens by age alone.
 
 A purge leaves no tombstone, so a running cluster creates its signed token again with its next
 report.
 `,
   examples: [
+    "quorate token purge --label ci --older-than 1d --access-key-file admin.key",
     "quorate token purge --network 203.0.113.0/24 --access-key-file admin.key",
     "quorate token purge --min-rejections 100 --newer-than 2h --include-protected --access-key-file admin.key",
   ],
@@ -73,7 +75,7 @@ report.
       )
     )
       throw new UsageError("no filter is set, so this would delete every token", {
-        advice: "add --network, --larger-than, --min-rejections, --label, --older-than or --newer-than",
+        advice: "add --label, --network, --larger-than or --min-rejections",
       });
     const client = createAdminClient(values, given);
     const needsSums = largerThan !== undefined || minRejections !== undefined;
@@ -102,6 +104,8 @@ report.
       counts,
       rows.length === 0 ? "No token matches" : `${formatEscapedTable([heads, ...rows])}\n\n${summary}`,
     );
+    if (total.tokens > 0 && olderThan !== undefined && label === undefined)
+      printNote(`warning: ${AGE_PURGE_RISK}`);
     if (total.permanent)
       printNote(
         `warning: this includes ${plural(total.permanent, "permanent token")}: ${PERMANENT_DELETION_RISK}`,

@@ -77,11 +77,8 @@ const extend = defineCommand({
   argumentsMax: 1,
   async run(values, [name], { given }) {
     const details = await createAdminClient(values, given).extend(name ?? findToken(values), values.by);
-    print(
-      values,
-      details,
-      toPrintable(`Token ${formatTokenName(details)} now expires at ${details.expires_at}`),
-    );
+    const end = details.expires_at === undefined ? "never expires" : `now expires at ${details.expires_at}`;
+    print(values, details, toPrintable(`Token ${formatTokenName(details)} ${end}`));
     return 0;
   },
 });

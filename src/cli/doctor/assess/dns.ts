@@ -97,14 +97,15 @@ export function assessDns(facts: DnsFacts, self: AdvertisedMember | undefined): 
   const isFiltered = zoneFindings.some(({ code }) => code === "rebinding_protection");
   const forOlder = scheme === "http" ? "; etcd 3.4 needs https records" : "";
   const expires = facts.texts?.includes(EXPIRING_TXT) === true;
-  const lifetime = expires ? "; these names expire with their token" : "";
+  const isComplete = facts.texts?.includes("sealed=false") !== true;
+  const lifetime = expires && isComplete ? "; these names expire with their token" : "";
   return {
     name: "dns",
     seen: `${formatSrvName(scheme, facts)} has ${plural(records.length, "member")}: ${urls.join(", ")}${forOlder}${lifetime}${source}`,
     findings: [
       ...zoneFindings,
       ...mixture,
-      ...(expires && facts.reader !== undefined ? [describeExpiringNames(domain)] : []),
+      ...(expires && facts.reader !== undefined ? [describeExpiringNames(domain, isComplete)] : []),
       ...(isFiltered ? [] : assessTargets(records, facts)),
       ...(self === undefined || mixture.length > 0 || isFiltered
         ? []

@@ -8,14 +8,13 @@ export interface ServiceFacts {
   readonly state: "ok" | "failing" | "unknown";
   /** The status and start of the health response, or the error text if a request failed. */
   readonly reason: string;
-  /** The reason why the service rejects new tokens, if it does. */
+  /** Set if the service rejects new tokens, or soon will. */
   readonly fullness?: string | undefined;
   readonly label?: string;
-  readonly isPermanent?: boolean | undefined;
   /** The scheme of the token's client SRV records, if it has any. */
   readonly clientScheme?: string | undefined;
-  /** RFC 3339. */
-  readonly expiresAt?: string | undefined;
+  /** Says until when the token lasts. */
+  readonly lifetime?: string | undefined;
   /** The founders, with the IDs under which they registered. Undefined until all of them have registered. */
   readonly founders?: TokenListing | undefined;
   readonly refusals: readonly StatusRefusal[];
@@ -42,7 +41,7 @@ export function* assessTokenService(
   if (fullness !== undefined)
     yield warning(
       "service_full",
-      `the discovery service rejects new tokens and proxies: ${fullness}`,
+      `the discovery service is short of storage: ${fullness}`,
       "this token's voting members can still register; tell the service's operator",
     );
   if (state === "unknown")

@@ -25,7 +25,13 @@ export function hasTokenName(url: string): boolean {
 }
 
 /** Warns a member or proxy that boots from the records of a token that expires. */
-export function describeExpiringNames(domain: string): Finding {
+export function describeExpiringNames(domain: string, isComplete: boolean): Finding {
+  if (!isComplete)
+    return warning(
+      "names_expire",
+      `${domain} belongs to a token that is still waiting for members, and expires if they do not register`,
+      "for a cluster that boots from DNS, create the token with --member NAME=URL for each member",
+    );
   return warning(
     "names_expire",
     `${domain} belongs to a token that expires, and members that booted from it cannot find each other after that`,

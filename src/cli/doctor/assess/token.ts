@@ -211,7 +211,7 @@ function assessFound(
       : `; ${plural(proxies.length, "proxy", "proxies")}: ${proxies.map(({ name }) => name).join(", ")}`) +
     (becomesProxy ? `; the cluster is full, so ${self?.name} becomes a proxy` : "");
   const section = tokenSection(
-    `${seen}${service?.label ? ` (label ${service.label})` : ""}${describeLifetime(service)}`,
+    `${seen}${service?.label ? ` (label ${service.label})` : ""}${service?.lifetime ? `; ${service.lifetime}` : ""}`,
     ...(isTrustUnknown === true ? [TRUST_UNKNOWN] : []),
     ...assessUse(use, missing),
     ...(service === undefined ? [] : assessTokenService(service, missing > 0)),
@@ -226,11 +226,6 @@ function assessFound(
     (each, rank) => ({ ...each, role: rank < members.length ? "voter" : "proxy" }) as const,
   );
   return { ...section, registered };
-}
-
-function describeLifetime(service: ServiceFacts | undefined): string {
-  if (service?.isPermanent === true) return "; the token and its DNS names are permanent";
-  return service?.expiresAt ? `; the token and its DNS names expire at ${service.expiresAt}` : "";
 }
 
 function* assessSpelling({ name }: ExaminedMember, others: readonly string[]): Generator<Finding> {

@@ -9,6 +9,7 @@ import {
   send,
   type TokenService,
 } from "#discovery-api/client/http/token-service.ts";
+import { REFUSAL_OPEN_MS } from "#discovery-api/messages/protocol.ts";
 import { TOKEN_STATUS } from "#discovery-api/messages/response-schemas.ts";
 import type { StatusRefusal, TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
@@ -53,9 +54,8 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
       reason: `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`,
       fullness: health.headers["x-quorate-warning"]?.slice(0, REASON_LENGTH_MAX),
       label: status?.label ?? "",
-      isPermanent: status?.permanent,
       clientScheme: status?.domain === undefined ? undefined : status.client_scheme,
-      expiresAt: status?.expires_at,
+      lifetime: status?.lifetime.split(";")[0]?.slice(0, REASON_LENGTH_MAX),
       founders: status?.cluster_id ? { clusterId: status.cluster_id, members: founders } : undefined,
       refusals: status === undefined ? [] : listOpenRefusals(status),
       // A member without `from` has not registered.
@@ -104,13 +104,14 @@ async function queryClientRecords(token: TokenService): Promise<readonly ClientR
 
 /**
  * Returns the refusals that still matter. A refusal is left out if the same name has registered since, or if the
- * cluster has completed or reported since.
+ * cluster has completed or reported since, or if it is over a week old.
  */
 function listOpenRefusals({ members, state, signed, refusals }: TokenStatus): readonly StatusRefusal[] {
   const completedAt =
     state === "complete" ? members.findLast(({ role }) => role === "member")?.registered_at : "";
   return refusals.filter(
     ({ time, name }) =>
+      Date.now() - Date.parse(time) <= REFUSAL_OPEN_MS &&
       time >= (signed?.reported_at ?? completedAt ?? "") &&
       !members.some((member) => member.name === name && (member.registered_at ?? "") > time),
   );

@@ -255,20 +255,19 @@ function renderFieldError(field: Field, rejected: RejectedForm | undefined): Mar
  * service/event-log.ts change.
  */
 function renderAboutSection(options: ServeOptions): Markup {
-  const { contact, tokenTtlMs, reportTtlMs, dnsAllowedDomains, listenDns } = options;
+  const { contact, tokenTtlMs, clusterTtlMs, allowCustomTokens, dnsAllowedDomains, listenDns } = options;
   const lifetime = formatExactDuration(tokenTtlMs);
-  const signed =
-    reportTtlMs === undefined
-      ? "does not expire once its cluster has reported"
-      : `expires ${formatExactDuration(reportTtlMs)} after its cluster\u2019s last report`;
+  const clusterTtl = clusterTtlMs === undefined ? undefined : formatExactDuration(clusterTtlMs);
+  const afterCompletion = clusterTtl === undefined ? "until somebody deletes it" : `for ${clusterTtl}`;
+  const renewal = clusterTtl === undefined ? "" : " Each report of a signed cluster starts that time again.";
   return html`<section aria-labelledby="about">
 <h2 id="about">About this service</h2>
-<p>An ordinary token lasts for ${lifetime}, and your cluster&rsquo;s keys and values never reach this service.${contact === undefined ? "" : html` Its operator is <a href="mailto:${contact}">${contact}</a>.`}</p>
+<p>Once its cluster is complete, a token lasts ${afterCompletion}. Your cluster&rsquo;s keys and values never reach this service.${contact === undefined ? "" : html` Its operator is <a href="mailto:${contact}">${contact}</a>.`}</p>
 <details>
 <summary>What is stored, and for how long</summary>
 <dl class="about">
 <dt>Lifetime</dt>
-<dd>A token expires ${lifetime} after its creation. A signed token ${signed}. A token with a member list${dnsAllowedDomains.length > 0 ? " or its own domain" : ""} is kept until somebody deletes it.</dd>
+<dd>A token may wait ${lifetime} for its members, and then lasts ${afterCompletion}.${renewal}${allowCustomTokens ? ` A token with a custom name always expires after ${lifetime}.` : ""} A token with a member list${dnsAllowedDomains.length > 0 ? " or its own domain" : ""} is kept until somebody deletes it.</dd>
 <dt>Stored</dt>
 <dd>Each token with its settings, its members&rsquo; names and URLs, its last rejected registrations and a signed token&rsquo;s last report. The time and IP address of each of these requests are stored with them.</dd>
 <dt>Visible to</dt>

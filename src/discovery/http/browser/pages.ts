@@ -151,6 +151,7 @@ export class BrowserPages {
       discoveryUrl: getDiscoveryUrl(cluster, base),
       isProtected: options.access.requireOwnerKey || cluster.ownerKeyHash !== undefined,
       defaultClientPort: options.dnsClientPort,
+      rules: discovery.rules,
       warnings: listTokenWarnings(discovery.rules, cluster),
       records: dns?.listRecords(cluster) ?? [],
       domain: dns?.getDomain(cluster),

@@ -114,14 +114,13 @@ export function checkBackup(
 }
 
 export function checkStorage(storage: StorageState): ServiceCheck {
-  const { limit, free, problem, historyProblem, isCounting } = storage;
+  const { limit, free, problem, warning, historyProblem, isCounting } = storage;
   const link: Link = ["Storage", STORAGE_DETAILS];
   const summary = `${formatBinarySize(limit - free)} of ${formatBinarySize(limit)} used${isCounting ? " so far; still counting" : ""}`;
   const problems = historyProblem === undefined ? [] : [historyProblem];
   if (problem !== undefined)
     return { link, tone: "bad", summary, problems: [`new tokens are rejected: ${problem}`, ...problems] };
-  if (limit - free > limit * STORAGE_SHARE_MAX)
-    problems.push("the registry is nearly full; delete tokens, or raise --storage-limit");
+  if (warning !== undefined) problems.push(warning);
   if (storage.permanent > storage.permanentLimit * STORAGE_SHARE_MAX)
     problems.push(
       "permanent tokens without a key have nearly used up their quarter; delete some, or raise --storage-limit",

@@ -7,7 +7,7 @@ import { html } from "hono/html";
 import { HTTPException } from "hono/http-exception";
 import type { StoreStats } from "#discovery/registry/store.ts";
 import { EXTENSION } from "#discovery/rules/admin-parameters.ts";
-import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { getExpiry, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { isHashedLabel } from "#discovery/rules/domain-name.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { extendCluster } from "#discovery/rules/lifetime.ts";
@@ -134,7 +134,7 @@ export function createConsole(services: HttpServices): App {
             now,
             getRootPath(c),
             given,
-            extendCluster(cluster, by, now).expiresAt,
+            getExpiry(extendCluster(cluster, by, now)),
           ),
         );
       await discovery.extend(cluster.token, by, c.get("caller"));

@@ -92,7 +92,7 @@ ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
 /**
  * Renders the page that confirms an extension.
  * @param by A duration such as `7d`.
- * @param until The new expiry, in milliseconds since 1970.
+ * @param until The new expiry, in milliseconds since 1970. Undefined if the token has completed since its page was shown.
  */
 export function renderExtendPage(
   cluster: TokenCluster,
@@ -100,9 +100,12 @@ export function renderExtendPage(
   now: number,
   root: string,
   by: string,
-  until: number,
+  until: number | undefined,
 ): PageContent {
-  const text = html`The token will expire on <b>${renderDate(until)}</b> instead of ${renderDate(getExpiry(cluster) ?? until)}.`;
+  const text =
+    until === undefined
+      ? html`The token never expires, so this changes nothing.`
+      : html`The token will expire on <b>${renderDate(until)}</b> instead of ${renderDate(getExpiry(cluster) ?? until)}.`;
   const submit = html`<input type="hidden" name="by" value="${by}"><button>Extend token</button>`;
   return renderConfirmation("Extend", cluster, id, now, root, text, submit);
 }
@@ -126,7 +129,7 @@ function describeDeletion(cluster: TokenCluster): Markup | string {
   if (hasReported(cluster))
     return "The cluster keeps running, but machines can no longer join it through this token.";
   return isComplete(cluster)
-    ? "A cluster that has formed from the discovery URL keeps running."
+    ? "A cluster that has formed from the discovery URL keeps running, but new proxies and clients that use DNS can no longer find it."
     : "Members that are still waiting will fail to start.";
 }
 

@@ -47,9 +47,9 @@ export class SqliteUsage implements Usage {
       const read = (name: string): number => Number(this.#db.pragma(name, { simple: true }));
       const pages = read("page_count");
       const pageBytes = read("page_size");
-      const { bavail, bsize } = statfsSync(dirname(this.#db.name));
+      const { bavail, blocks, bsize } = statfsSync(dirname(this.#db.name));
       const used = (pages - read("freelist_count")) * pageBytes;
-      this.#space = { capacity: pages * pageBytes + bavail * bsize, used };
+      this.#space = { capacity: pages * pageBytes + bavail * bsize, used, diskBytes: blocks * bsize };
     } catch {
       // Keep the last measurement. If the disk is failing, the write that follows reports it.
     }

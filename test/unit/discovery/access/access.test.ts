@@ -135,8 +135,9 @@ test("each event is logged once, without secrets", async () => {
   for (const n of [1, 1, 2]) await register(path, "a", n);
   await put(`${path}/a3`, `c=http://a.${path.slice(1).toUpperCase()}.example/${CUSTOM}`);
   for (const key of [OTHER, owner]) await send("DELETE", `${path}/a1`, key);
+  await send("PATCH", `/admin/tokens${path}?extend=1h`, ADMIN);
   for (const n of [1, 2, 3]) await register(path, `m${n}`, n);
-  for (const method of ["PATCH", "DELETE"]) await send(method, `/admin/tokens${path}?extend=1h`, ADMIN);
+  await send("DELETE", `/admin/tokens${path}`, ADMIN);
   for (const key of [OTHER, TEAM]) await send("GET", "/new?label=a+b", key);
   for (const hours of [0, 0, 1]) {
     clock.now += hours * HOUR_MS;
@@ -154,11 +155,11 @@ test("each event is logged once, without secrets", async () => {
     { msg: "registration refused", code: "value_malformed" },
     { msg: "deletion refused", token },
     { msg: "member deleted", name: "a" },
+    { msg: "token extended", "key-name": "ops" },
     { msg: "member registered", registered: 1 },
     { msg: "member registered", registered: 2 },
     { msg: "token complete", token },
     { msg: "member registered", role: "proxy" },
-    { msg: "token extended", "key-name": "ops" },
     { msg: "token deleted", "key-name": "ops" },
     { msg: "key refused" },
     { msg: "token refused", code: "bad_label" },

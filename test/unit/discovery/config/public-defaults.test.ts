@@ -31,7 +31,7 @@ test("--public sets the ports, names and limits of a public service", () => {
     maxSize: 9,
     permanentTokensMax: 50,
     tokenTtlMs: 86_400_000,
-    reportTtlMs: 30 * 86_400_000,
+    clusterTtlMs: 30 * 86_400_000,
     rateLimit: 2,
     clientLimit: 200,
     dnsRateLimit: 200,

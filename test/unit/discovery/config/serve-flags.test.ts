@@ -20,7 +20,7 @@ test("without flags, every option has its default", () => {
     trustProxy: [],
     rateLimit: 1000,
     clientLimit: 5000,
-    trustsClients: false,
+    trustsClients: true,
     waitTimeoutMs: 50_000,
     tls: undefined,
     data: "./quorate-data",
@@ -190,10 +190,23 @@ test("--help lists the flags by group, and skips validation", () => {
   expect(text).toMatch(/\(default 168h;\s+QUORATE_TOKEN_TTL\)/);
 });
 
+test("only a public service shares out its storage, but both kinds limit permanent tokens", () => {
+  const read = (...flags: string[]) => readServeOptions(flags, {});
+  expect(read()).toMatchObject({ trustsClients: true, permanentTokensMax: 1000 });
+  expect(read("--public=d.example.com")).toMatchObject({ trustsClients: false, permanentTokensMax: 50 });
+});
+
+test("--cluster-ttl is still accepted as --report-ttl, also instead of the default of --public", () => {
+  const isPublic = "--public=d.example.com";
+  expect(readServeOptions([isPublic, "--report-ttl=1h"], {})?.clusterTtlMs).toBe(3_600_000);
+  expect(readServeOptions([isPublic], { QUORATE_REPORT_TTL: "1h" })?.clusterTtlMs).toBe(3_600_000);
+});
+
 test("--rate-limit=0 lifts the limits per network, and --storage-limit still applies", () => {
-  const flags = ["--rate-limit=0", "--storage-limit=2"];
+  const flags = ["--public=d.example.com", "--rate-limit=0", "--storage-limit=2"];
   expect(readServeOptions(flags, {})).toMatchObject({
     trustsClients: true,
+    permanentTokensMax: undefined,
     storageBytesMax: 2 * 1024 * 1024,
   });
   const etcd = ["--store=etcd", "--store-endpoints=http://a:2379"];

@@ -23,10 +23,13 @@ import { fakeConnection, form, openHarness } from "./harness.ts";
 
 const KEY = "a".repeat(16);
 
-async function open() {
+async function open(clusterTtlMs?: number) {
   const adminKeyFile = join(createTemporaryFolder(), "admin");
   writeFileSync(adminKeyFile, `ops ${KEY}`);
-  const { app, clock, discovery } = await openHarness({ access: { adminKeyFile } });
+  const { app, clock, discovery } = await openHarness({
+    access: { adminKeyFile },
+    ...(clusterTtlMs && { clusterTtlMs }),
+  });
   const pass = (ms: number): void => void (clock.now += ms);
   const text = async (path: string, headers = {}) => (await app.request(path, { headers })).text();
   const cluster = (label: string) => {
@@ -151,7 +154,7 @@ test("client records omit unhealthy members unless none is left, and only a chan
 });
 
 test("a cluster that has never been able to report is degraded with the reason, and does not expire meanwhile", async () => {
-  const { cluster, clock, json, text, console, pass } = await open();
+  const { cluster, clock, json, text, console, pass } = await open(30 * 86_400_000);
   const { path, post } = cluster("prod");
   await post(descriptor(clock.now, { size: 1 }));
   await post(registration(clock.now, 1));

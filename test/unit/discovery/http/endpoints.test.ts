@@ -190,14 +190,14 @@ test("the home page names the operator, the lifetimes and the stored addresses",
   const { app } = await openHarness({
     contact: "ops@example.com",
     tokenTtlMs: 5_400_000,
-    reportTtlMs: 86_400_000,
+    clusterTtlMs: 86_400_000,
   });
   const page = await (await app.request("/", { headers: { Accept: "text/html" } })).text();
   expect(page).toContain('<a href="mailto:ops@example.com">');
-  expect(page).toContain("A token expires 90 minutes after its creation. A signed token expires 1 day after");
+  expect(page).toContain("A token may wait 90 minutes for its members, and then lasts for 1 day.");
   expect(page).toContain("IP address for 90 minutes");
   expect(await (await app.request("/")).text()).toMatch(
-    /after 90 minutes\.[^]*member=NAME=URL[^]*\nOperator: ops@example\.com\n$/,
+    /wait 90 minutes .* for 1 day[^]*member=NAME=URL[^]*\nOperator: ops@example\.com\n$/,
   );
 });
 

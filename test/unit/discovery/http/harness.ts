@@ -33,13 +33,14 @@ export interface HarnessOptions {
   readonly rateLimit?: number;
   readonly clientLimit?: number;
   readonly storageBytesMax?: number;
+  readonly trustsClients?: boolean;
   readonly memory?: MemoryPlan;
   readonly waitTimeoutMs?: number;
   readonly allowCustomTokens?: boolean;
   readonly allowedDomains?: readonly string[];
   readonly maxSize?: number;
   readonly tokenTtlMs?: number;
-  readonly reportTtlMs?: number;
+  readonly clusterTtlMs?: number;
   readonly getDomain?: (cluster: TokenCluster) => string | undefined;
   /** The optional services that only the console uses. */
   readonly console?: Partial<HttpServices>;
@@ -80,8 +81,9 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     monotonicNow: () => clock.now,
     gcIntervalMs: 0,
     logger,
-    reportTtlMs: options.reportTtlMs,
+    clusterTtlMs: options.clusterTtlMs,
     storageBytesMax: options.storageBytesMax,
+    trustsClients: options.trustsClients === true,
     ...(options.allowedDomains === undefined ? {} : { allowedDomains: options.allowedDomains }),
     ...(options.maxSize === undefined ? {} : { maxSize: options.maxSize }),
     ...(options.tokenTtlMs === undefined ? {} : { tokenTtlMs: options.tokenTtlMs }),

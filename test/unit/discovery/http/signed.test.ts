@@ -241,10 +241,10 @@ test("a deleted token's descriptor cannot be replayed, even if its window is lon
   expect(await send(descriptor(now))).toBe(403);
 });
 
-test("with --report-ttl, a token lives only while its cluster reports", async () => {
+test("with --cluster-ttl, a token lives only while its cluster reports", async () => {
   const { send, read, clock, now } = await open({
     tokenTtlMs: 1000,
-    reportTtlMs: 60_000,
+    clusterTtlMs: 60_000,
   });
   await send(descriptor(now));
   for (const sequence of [1, 2, 3, 4]) {
@@ -259,7 +259,7 @@ test("with --report-ttl, a token lives only while its cluster reports", async ()
   expect((await read()).descriptor).toBeUndefined();
 });
 
-test("without --report-ttl, a reported token does not expire", async () => {
+test("without --cluster-ttl, a reported token does not expire", async () => {
   const { send, read, clock, now } = await open();
   await send(descriptor(now));
   await send(report(now, 1));
@@ -268,9 +268,9 @@ test("without --report-ttl, a reported token does not expire", async () => {
 });
 
 test.for([{}, { domain: "example.com" }])(
-  "--report-ttl does not shorten the lifetime of a token with %j",
+  "--cluster-ttl does not shorten the lifetime of a token with %j",
   async (more) => {
-    const { send, status, now } = await open({ reportTtlMs: 1, allowedDomains: ["example.com"] });
+    const { send, status, now } = await open({ clusterTtlMs: 1, allowedDomains: ["example.com"] });
     await send(descriptor(now, more));
     const before = await status();
     expect(await send(report(now, 1))).toBe(200);

@@ -107,21 +107,39 @@ test.for<[string, HarnessOptions, string, RegExp]>([
 });
 
 test("/new, ?domain, ?status and the page all say how long a token's names last, and who needs them", async () => {
-  const { app } = await openHarness({ tokenTtlMs: 3_600_000, getDomain: () => "d.test" });
+  const { app, put } = await openHarness({ tokenTtlMs: 3_600_000, getDomain: () => "d.test" });
+  const readPath = async (path: string) => {
+    const status = (await (await app.request(path, ACCEPT)).json()) as TokenStatus;
+    expect((await app.request(`${path}?domain`)).headers.get("x-quorate-lifetime")).toBe(status.lifetime);
+    return {
+      path,
+      status,
+      page: await (await app.request(path, { headers: { Accept: "text/html" } })).text(),
+    };
+  };
   const read = async (query: string) => {
     const created = await app.request(`/new?${query}`);
-    const path = new URL(await created.text()).pathname;
-    const status = (await (await app.request(path, ACCEPT)).json()) as TokenStatus;
-    for (const { headers } of [created, await app.request(`${path}?domain`)])
-      expect(headers.get("x-quorate-lifetime")).toBe(status.lifetime);
-    return { status, page: await (await app.request(path, { headers: { Accept: "text/html" } })).text() };
+    const views = await readPath(new URL(await created.text()).pathname);
+    expect(created.headers.get("x-quorate-lifetime")).toBe(views.status.lifetime);
+    return views;
   };
 
-  const expiring = await read("size=1");
-  expect(expiring.status.lifetime).toMatch(
-    /DNS names expire at 2026-01-02T04:04:05.000Z; .*--discovery-srv stops working .*member=NAME=URL never expires/,
+  const waiting = await read("size=1");
+  expect(waiting.status.lifetime).toMatch(
+    /DNS names expire at 2026-01-02T04:04:05.000Z unless the cluster is complete/,
   );
-  expect(expiring.page).toMatch(/DNS names expire <time[^]*--discovery-srv<\/code> stops working/);
+  expect(waiting.page).toMatch(
+    /DNS names expire <time[^]*unless the cluster is complete[^]*they never expire/,
+  );
+
+  await put(`${waiting.path}/a1`, "m1=http://10.0.0.1:2380");
+  const complete = await readPath(waiting.path);
+  expect(complete.status).not.toHaveProperty("expires_at");
+  expect(complete.status).toMatchObject({
+    permanent: false,
+    lifetime: expect.stringContaining("never expire; new proxies"),
+  });
+  expect(complete.page).toMatch(/DNS names never expire[^]*ew proxies/);
 
   const permanent = await read("size=1&member=m1=http://10.0.0.1:2380");
   expect(permanent.status).toMatchObject({ permanent: true, members: [{ name: "m1" }] });

@@ -71,7 +71,7 @@ function createCustom(registry: Registry, token = CUSTOM) {
 
 function register(registry: Registry, token: Token, n: number, changes: Partial<RegisterRequest> = {}) {
   return registry.update(token, (state, nextIndex) => {
-    const plan = registerMember(requireOpen(requireLive(state)), request(n, changes), {
+    const plan = registerMember(rules(), requireOpen(requireLive(state)), request(n, changes), {
       now: NOW,
       nextIndex,
     });
@@ -290,7 +290,7 @@ test.for([
     const { token } = await mint(registry);
     const decide: Decide<RegistrationPlan> = (state, nextIndex) => {
       const v3 = request(1, { token, protocol: "v3" });
-      const plan = registerMember(requireOpen(requireLive(state)), v3, { now: NOW, nextIndex });
+      const plan = registerMember(rules(), requireOpen(requireLive(state)), v3, { now: NOW, nextIndex });
       return { result: plan, states: [plan.cluster], events: 1, registered: plan.member };
     };
     await registry.update(token, decide, { stopping });

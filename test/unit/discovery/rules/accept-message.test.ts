@@ -124,8 +124,8 @@ test("a report is due after the interval, also if the clock has gone back, and n
   expect(offsets.map((ms) => isReportDue(token.cluster, NOW + ms))).toEqual([false, true, true]);
 });
 
-test("a token that a report creates expires by --report-ttl, even if --token-ttl is longer", () => {
-  const token = new SignedToken({ reportTtlMs: 1000 });
+test("a token that a report creates expires by --cluster-ttl, even if --token-ttl is longer", () => {
+  const token = new SignedToken({ clusterTtlMs: 1000 });
   expect(token.send(report(NOW, 1)).state).toMatchObject({ expiresAt: NOW + 1000 });
 });
 

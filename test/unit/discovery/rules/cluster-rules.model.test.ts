@@ -13,7 +13,7 @@ import { findPollResult } from "#discovery/rules/poll-result.ts";
 import { removeMember } from "#discovery/rules/remove-member.ts";
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { NOW, newCluster, request } from "../support/make.ts";
+import { NOW, newCluster, request, rules } from "../support/make.ts";
 
 interface Node {
   readonly id: string;
@@ -141,7 +141,7 @@ test("the rules agree with the model on any sequence of requests", () => {
                 from: "10.0.0.9",
                 discoveryUrls: [],
               });
-              const plan = registerMember(cluster, wanted, moment);
+              const plan = registerMember(rules(), cluster, wanted, moment);
               cluster = plan.cluster;
               if (plan.created) index++;
               return `${plan.created ? "created" : "repeated"} ${plan.member.createdIndex} ${plan.rank}`;
@@ -215,7 +215,8 @@ test("a client that reads and then long-polls ends up with exactly the current m
           const moment = { now: NOW, nextIndex: index + 1 };
           cluster = present
             ? removeMember(cluster, toMemberId(n), moment).cluster
-            : registerMember(cluster, request(n, { id: toMemberId(n), discoveryUrls: [] }), moment).cluster;
+            : registerMember(rules(), cluster, request(n, { id: toMemberId(n), discoveryUrls: [] }), moment)
+                .cluster;
           index++;
         }
         while (poll()) expect(waitIndex).toBeLessThanOrEqual(index + 1);

@@ -46,7 +46,7 @@ import {
 } from "../support/make.ts";
 
 function register(cluster: OpenCluster, next: RegisterRequest) {
-  return registerMember(cluster, next, { now: NOW, nextIndex: getNextIndex(cluster) });
+  return registerMember(rules(), cluster, next, { now: NOW, nextIndex: getNextIndex(cluster) });
 }
 
 /** Lets every registered member watch its own key. */
@@ -132,7 +132,7 @@ describe("the members of a new DNS token", () => {
   });
 
   test("cannot register, which the compiler checks", () => {
-    type Accepted = Parameters<typeof registerMember>[0];
+    type Accepted = Parameters<typeof registerMember>[1];
     expectTypeOf<OpenCluster>().toExtend<Accepted>();
     expectTypeOf<DnsCluster>().not.toExtend<Accepted>();
   });

@@ -108,7 +108,7 @@ test.for<[string, number, "both" | "a purge" | "neither", TokenRecord]>([
   ["a token with a domain", 9999, "both", newCluster(1, { settings: { domain: "example.com" } })],
   ["a signed token with a domain", 9999, "both", { ...REPORTED, settings: { domain: "example.com" } }],
   ["a DNS token", 9999, "both", newDnsCluster(listMembers(1))],
-  ["a permanent token", 9999, "both", { ...FOUNDED, expiresAt: undefined }],
+  ["a permanent token", 9999, "both", { ...FOUNDED, settings: { domain: "example.com" } }],
   ["an open token's tombstone", 0, "neither", toDeletionTombstone(rules(), UNUSED, NOW)],
   ["a signed token's tombstone", 19, "both", SIGNED_DELETION],
   ["a signed token's tombstone", 21, "neither", SIGNED_DELETION],
@@ -122,7 +122,7 @@ test.for<[string, number, "both" | "a purge" | "neither", TokenRecord]>([
 });
 
 test("only strangers' signed and permanent tokens count towards their half", () => {
-  const permanent = { ...FOUNDED, expiresAt: undefined };
+  const permanent = { ...FOUNDED, settings: { domain: "example.com" } };
   const states = [
     permanent,
     REPORTED,

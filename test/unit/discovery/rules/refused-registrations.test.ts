@@ -90,9 +90,16 @@ test("a member that returns to an earlier mistake gets that refusal last, and la
 test("a member's latest refusal stays open until it registers, or the cluster completes or reports", () => {
   const refusals = [refusedAt(-3, "m3"), refusedAt(-2, "m3"), refusedAt(-1, "m1"), refusedAt(0, "m2")];
   const waiting = { ...withRegistrations(newCluster(3), request(1), request(2)), refusals };
-  expect(listOpenRefusals(waiting)).toEqual([refusedAt(0, "m2"), refusedAt(-2, "m3")]);
-  expect(listOpenRefusals({ ...newCompleteCluster(2), refusals })).toEqual([refusedAt(0, "m2")]);
+  expect(listOpenRefusals(waiting, NOW)).toEqual([refusedAt(0, "m2"), refusedAt(-2, "m3")]);
+  expect(listOpenRefusals({ ...newCompleteCluster(2), refusals }, NOW)).toEqual([refusedAt(0, "m2")]);
   expect(
-    listOpenRefusals({ ...waiting, kind: "signed", signed: { registrations: [], reportedAt: NOW + 1 } }),
+    listOpenRefusals({ ...waiting, kind: "signed", signed: { registrations: [], reportedAt: NOW + 1 } }, NOW),
   ).toEqual([]);
+});
+
+test("a refusal on a complete token is no longer open after a week, because the token may last for years", () => {
+  const cluster = { ...newCompleteCluster(2), refusals: [refusedAt(0, "m2")] };
+  const weekLater = NOW + 7 * 86_400_000;
+  expect(listOpenRefusals(cluster, weekLater)).toHaveLength(1);
+  expect(listOpenRefusals(cluster, weekLater + 1)).toEqual([]);
 });

@@ -91,7 +91,7 @@ test("a network gets no more permanent tokens than its limit, also if it asks fo
   expect(await getOutcome(create("192.0.2.9"))).toBe("permanent_limit");
 });
 
-test("the limit still holds after a restart, and does not apply on a trusted network", async () => {
+test("the limit still holds after a restart, and on a private service", async () => {
   const before = await open({ permanentTokensMax: 1 });
   await before.create("192.0.2.1");
   await before.discovery.close();
@@ -100,7 +100,19 @@ test("the limit still holds after a restart, and does not apply on a trusted net
   expect(await getOutcome(after.create("192.0.2.1"))).toBe("permanent_limit");
   await after.discovery.close();
   const trusting = await open({ permanentTokensMax: 1, trustsClients: true }, before.folder);
-  expect(await getOutcome(trusting.create("192.0.2.1"))).toBe("ok");
+  expect(await getOutcome(trusting.create("192.0.2.1"))).toBe("permanent_limit");
+});
+
+test("a complete token never expires, but does not count as permanent", async () => {
+  const { discovery, clock, create, isLive } = await open({ permanentTokensMax: 1 });
+  await create("192.0.2.1");
+  const complete = await create("192.0.2.1", { settings: { label: "ci" } });
+  for (const n of [1, 2, 3]) await discovery.register(request(n, { token: complete.token }));
+  clock.now += 400 * DAY_MS;
+  await discovery.collectExpired();
+  expect(await isLive(complete)).toBe(true);
+  await discovery.evictor.purge({ label: "ci", includesProtected: false }, undefined, { from: "192.0.2.9" });
+  expect(await isLive(complete)).toBe(false);
 });
 
 test("permanent tokens from many networks leave room for other tokens, and their founders still register", async () => {

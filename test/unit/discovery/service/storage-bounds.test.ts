@@ -6,7 +6,8 @@ import { type Amounts, computeFootprint } from "#discovery/rules/footprint.ts";
 import { StorageLimit, type StorageOptions } from "#discovery/service/storage-limit.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
-import { HOUR_MS, NOW, newCluster, request, withRegistrations } from "../support/make.ts";
+import { createLogger } from "#lib/log/logger.ts";
+import { HOUR_MS, NOW, newCluster, newCompleteCluster, request, withRegistrations } from "../support/make.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -16,7 +17,7 @@ const CLUSTER = newCluster(1, { caller: { from: FROM } });
 const FOUNDED = withRegistrations(CLUSTER, request(1));
 const WITH_PROXY = withRegistrations(FOUNDED, request(2));
 const KEYED = { ...CLUSTER, createdBy: "ops" };
-const PERMANENT = { ...CLUSTER, expiresAt: undefined };
+const PERMANENT = newCluster(1, { caller: { from: FROM }, settings: { domain: "example.com" } });
 const ETCD: History = { problem: undefined, frontEnds: 1, recordWrite: () => {} };
 
 /** By default, the limit is 1,024 MiB, of which strangers may use 960. */
@@ -181,18 +182,50 @@ test("a network that has used up its writes to etcd can still found clusters, an
   expect(charge()).toBe("ok");
 });
 
-test("a flood of changes is only limited once etcd is a quarter full, and only for its own network", () => {
-  const { charge, measure } = open({}, ETCD);
+test("a flood of changes to etcd is limited for its own network only, and not on a private service", () => {
   const large = { ...CLUSTER, settings: { label: "x".repeat(MIB / 2) } };
-  expect(new Set(Array.from({ length: 50 }, (_, at) => charge(large, large, at % 2 === 0)))).toEqual(
-    new Set(["ok"]),
-  );
-  measure(0.26);
-  expect([charge(CLUSTER, FOUNDED, true), charge(CLUSTER, FOUNDED, true, OTHER)]).toEqual([
-    "share_used",
-    "ok",
-  ]);
+  const floodAndFound = (options: StorageOptions): string[] => {
+    const { charge, measure } = open(options, ETCD);
+    measure(0.26);
+    for (let repeat = 0; repeat < 50; repeat++) charge(large, large, true);
+    return [charge(CLUSTER, FOUNDED, true), charge(CLUSTER, FOUNDED, true, OTHER)];
+  };
+  expect(floodAndFound({})).toEqual(["share_used", "ok"]);
+  expect(floodAndFound({ trustsClients: true })).toEqual(["ok", "ok"]);
 });
+
+test("a private service warns a CI of a thousand clusters a day months before it is full, and names a label", () => {
+  const logged: string[] = [];
+  const logger = createLogger("warn", (line) => logged.push(line));
+  const { usage, limit, clock, charge, hold } = open({ trustsClients: true, logger }, ETCD);
+  const dailyBytes = 1000 * computeFootprint(newCompleteCluster(3)).baseBytes;
+  let warnedDays = 0;
+  while (charge() === "ok") {
+    if (limit.state.warning !== undefined) warnedDays++;
+    expect(charge()).toBe("ok");
+    expect(logged).toHaveLength(warnedDays);
+    hold(FROM, { baseBytes: dailyBytes });
+    usage.space = { ...usage.space, used: usage.space.used + dailyBytes };
+    clock.now += 24 * HOUR_MS;
+  }
+  expect(warnedDays).toBeGreaterThan(50);
+  for (const text of [logged[0], limit.state.warning, limit.state.problem])
+    expect(text).toContain("`quorate token purge --label LABEL`");
+  expect([limit.state.protectedLimit, limit.state.permanentLimit]).toEqual([Infinity, Infinity]);
+});
+
+test.for([undefined, 100 * MIB])(
+  "with --storage-limit %s, a disk that another program has filled rejects, and nothing advises a deletion",
+  (storageBytesMax) => {
+    const { usage, limit, charge, hold } = open({ storageBytesMax });
+    hold(FROM, { baseBytes: MIB });
+    usage.space = { capacity: 2048 * MIB, used: MIB, diskBytes: 4096 * MIB };
+    const { ownSizes } = limit;
+    usage.space = { ...usage.space, capacity: MIB };
+    expect([charge(), limit.ownSizes]).toEqual(["storage_full", ownSizes]);
+    expect(limit.state.problem).toContain("should free disk space (see");
+  },
+);
 
 test("a public service limits a network's rewrites even in an empty etcd, and still takes its founders", () => {
   let written = 0;

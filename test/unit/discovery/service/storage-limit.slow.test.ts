@@ -147,7 +147,7 @@ test("tokens that were created empty cannot be filled beyond the limit", async (
 });
 
 test("the sums and the health are the same after a restart, and expiry empties them", async () => {
-  const first = await open({ tokenTtlMs: HOUR_MS, reportTtlMs: HOUR_MS });
+  const first = await open({ tokenTtlMs: HOUR_MS, clusterTtlMs: HOUR_MS });
   const { discovery } = first;
   const members = [1, 2, 3].map((n) => member(n));
   const [healthy, degraded, deleted] = [new TokenKey(), new TokenKey(), new TokenKey()];

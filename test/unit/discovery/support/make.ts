@@ -100,7 +100,8 @@ export function withRegistrations(
   ...requests: readonly RegisterRequest[]
 ): OpenCluster {
   return requests.reduce(
-    (before, next) => registerMember(before, next, { now: NOW, nextIndex: getNextIndex(before) }).cluster,
+    (before, next) =>
+      registerMember(rules(), before, next, { now: NOW, nextIndex: getNextIndex(before) }).cluster,
     cluster,
   );
 }

@@ -327,7 +327,8 @@ export function describeStoreContract(name: string, createLocation: () => Promis
           createdIndex: member.createdIndex + shift,
         }));
         const createdIndex = full.createdIndex + shift;
-        return { ...full, token: token(n), createdIndex, members, sealedIndex: members[0]?.createdIndex };
+        const sealedIndex = members[0]?.createdIndex;
+        return { ...full, token: token(n), createdIndex, members, sealedIndex, expiresAt: NOW + HOUR_MS };
       });
       store.commit(
         clusters.map((cluster) => save(cluster)),

@@ -467,7 +467,7 @@ describe("a v3 watch", () => {
   });
 
   test("delivers a history too large for one message completely and in order", async () => {
-    const v3 = await openV3Harness(1);
+    const v3 = await openV3Harness(1, { trustsClients: true });
     const long = "x".repeat(240);
     for (let n = 0; n < 250; n++) {
       await v3.discovery.register({

@@ -43,7 +43,8 @@ test.concurrent.for(STORE_TYPES)(
     const peerUrl = /infra2, (\S+),/.exec(await site.etcdctl(ENDPOINT, "member", "list"))?.[1];
     expect(peerUrl).toBe(`http://infra2.${domain}:2380`);
 
-    const flags = ["--discovery", await old.newToken("size=2")];
+    const completing = await old.newToken("size=2");
+    const flags = ["--discovery", completing];
     const waiting = await startMember(lab, etcd, { name: "early", flags, place });
     await waiting.program.waitForOutput(WAITING);
 
@@ -52,11 +53,19 @@ test.concurrent.for(STORE_TYPES)(
     const late = await startMember(lab, etcd, { name: "late", flags, place });
     members = await startDnsCluster(site, domain, ADDRESSES, members);
     await waitUntilReady([waiting, late]);
+    // A token that completes now loses its date, and one that the previous release has completed keeps it.
+    expect(await service.status(completing)).not.toHaveProperty("expires_at");
+    expect(await service.status(await findPath(service, "complete"))).toHaveProperty("expires_at");
 
     const moved = await service.curl("-XPUT", `-durl=http://${SPARE}:2380`, `${url}/members/infra2`);
     expect(JSON.parse(moved)).toMatchObject({ change: "moved", published_url: peerUrl });
     await service.restart("SIGKILL");
     await startDnsCluster(site, domain, ADDRESSES.with(2, SPARE), members);
     expect(await site.etcdctl(`http://${SPARE}:2379`, "get", "--print-value-only", "greeting")).toBe("hello");
+
+    await service.program.stop();
+    const rolledBack = await site.serve("previous", store, LISTEN);
+    expect(await rolledBack.status(completing)).toMatchObject({ state: "complete" });
+    expect(await rolledBack.status(completing)).not.toHaveProperty("expires_at");
   },
 );

@@ -18,6 +18,8 @@ const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
   [/"steps": \[\n[^]*?\n *\]/g, '"steps": …'],
   // The status has the token's settings.
   [/(?:\n *)?"settings": ?\{[^}]*\},/g, ""],
+  // The sentence on a token's lifetime goes on differently after its date.
+  [/(this token and its DNS names (?:expire at [\d:.TZ-]+|never expire))[^"\r\n]*/g, "$1"],
   // 0.7 said this of any DNS token that its key would not derive again.
   [/^X-Quorate-Warning: this token is older than quorate 0\.7.*\n/gm, ""],
 ];

@@ -21,7 +21,8 @@ test.concurrent.for(STORE_TYPES)(
     const reference = await site.serve("previous", await store.clone("reference"));
 
     const [service, before] = await Promise.all([
-      site.serve("current", store),
+      // With so short a time, completion leaves a token's date alone, as it does in 0.7.
+      site.serve("current", store, { flags: ["--cluster-ttl=1s"] }),
       readRegistry(site, reference),
     ]);
     expect(service.program.output).not.toContain("upgrading the registry");

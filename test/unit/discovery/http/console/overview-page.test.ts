@@ -142,7 +142,11 @@ test("a missing or old backup and a nearly full registry are warnings", () => {
   expect(backups).toEqual(["warning", "warning", "good"]);
   const getTone = (state: Partial<StorageState>) =>
     checkStorage({ limit: 100, free: 50, protected: 0, protectedLimit: 50, ...state } as StorageState).tone;
-  expect([{}, { free: 10 }, { free: 0, problem: "full" }].map(getTone)).toEqual(["good", "warning", "bad"]);
+  expect([{}, { free: 10, warning: "nearly full" }, { free: 0, problem: "full" }].map(getTone)).toEqual([
+    "good",
+    "warning",
+    "bad",
+  ]);
   const others = [{ protected: 45 }, { historyProblem: "never compacted" }, { isCounting: true }];
   expect(others.map(getTone)).toEqual(["warning", "warning", "pending"]);
 });
