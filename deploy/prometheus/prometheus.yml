@@ -29,6 +29,7 @@ scrape_configs:
 
   # With --store etcd, list every front end instead of the load balancer.
   # With --public, scrape 127.0.0.1:8087, or send an admin key: scheme: https, authorization: {credentials_file: …}
+  # Behind a proxy on the same machine, 127.0.0.1:8087 needs the key too.
   - job_name: quorate
     static_configs:
       - targets: ["192.0.2.53:8087"]

@@ -39,6 +39,19 @@ test("--public sets the ports, names and limits of a public service", () => {
   expect(options.listenDns.filter(({ host, port }) => port !== 53 || host.startsWith("127."))).toEqual([]);
 });
 
+test("the flags that the reference gives for an existing service keep its zone, addresses and custom tokens", () => {
+  const page = readFileSync(join(import.meta.dirname, "../../../../docs/reference/public.md"), "utf8");
+  const table = /^\| To keep .*?\n\n/ms.exec(page)?.[0] ?? "";
+  // A flag that the table shows without a value depends on the installation, except for the boolean one.
+  const flags = table.match(/(?<=`)(?:--[\w-]+ [^`]+|--allow-custom-tokens)(?=`)/g) ?? [];
+  const argv = [`--public=${HOST}`, ...flags.flatMap((each) => each.split(" "))];
+  const { dnsZones, listenHttp, listenDns, allowCustomTokens } = must(
+    readServeOptions([], {}),
+    () => "no options",
+  );
+  expect(readServeOptions(argv, {})).toMatchObject({ dnsZones, listenHttp, listenDns, allowCustomTokens });
+});
+
 test("flags and variables override the defaults of --public, but an empty variable does not", () => {
   const environment = { QUORATE_MAX_SIZE: "5", QUORATE_RATE_LIMIT: "", QUORATE_LISTEN_DNS: "" };
   expect(read(["--private-metrics=false", "--admin-key=keys"], environment)).toMatchObject({
