@@ -1,14 +1,24 @@
-/** Tests the files in deploy/ for HAProxy in front of three members, and for nginx with TLS in front of the service. */
+/** Tests the files in deploy/ for HAProxy in front of three members, and for proxies with TLS in front of the service. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
-import { etcd34, type Found, findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import {
+  etcd34,
+  etcd37,
+  type Found,
+  findProgram,
+  QUORATE,
+  quorateNode,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY, startMember, WAITING } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { startNginx } from "./balancers.ts";
-import { copyDeployFile, MEMBERS, startMembers } from "./files.ts";
+import { BALANCERS, FRONT_ENDS, startNginx } from "./balancers.ts";
+import { copyDeployFile, DEPLOY, MEMBERS, startMembers } from "./files.ts";
 
 const requireNamespaces = <T>(found: Found<T>): Found<T> =>
   namespaces.type === "missing" ? namespaces : found;
@@ -110,3 +120,86 @@ test("nginx terminates TLS in front of the service, for v2 and v3 discovery", as
   ];
   expect(await lab.ok(etcd.etcdctl, v3, { place, env: { ETCDCTL_API: "3" } })).toBe("2");
 });
+
+/** Returns the arguments that a file's first comment gives for a service on the internet. */
+function readPublicCommand(file: string, placeholders: Readonly<Record<string, string>>): string[] {
+  const text = readFileSync(join(DEPLOY, file), "utf8").replace("\\\n#", "");
+  const [, command, added] = /quorate (serve .+)\n# On the internet, add `(.+?)`/.exec(text) ?? [];
+  expect(added, `what ${file} says to add on the internet`).toBeDefined();
+  const fill = (word: string): string => placeholders[word] ?? word;
+  return `${command} ${added}`
+    .replaceAll(/ADDRESS_OF_\w+/g, "BALANCER")
+    .replaceAll(/[A-Z]+|…/g, fill)
+    .split(/ +/);
+}
+
+test.for([
+  { name: "nginx", file: "nginx/quorate.conf", start: startNginx, hosts: ["127.0.0.1"] },
+  ...BALANCERS.map((balancer) => ({ ...balancer, hosts: FRONT_ENDS })),
+])(
+  "with the flags that $file gives for the internet, etcd boots, and each client has its own limit",
+  async ({ name, file, start, hosts }, context) => {
+    const [lab, [program, etcd]] = openLab(
+      context,
+      requireNamespaces(requireBoth(findProgram(name), etcd34)),
+    );
+    const host = "discovery.example.com";
+    const [flooder, bystander] = ["198.51.100.7", "203.0.113.7"] as const;
+    const place = await openNamespace(lab, {
+      addresses: [...FRONT_ENDS, flooder, bystander],
+      nameserver: "127.0.0.1",
+      hosts: [`127.0.0.1 ${host}`],
+    });
+    const authority = await makeAuthority(lab);
+    await start(lab, program, file, await authority.issue("discovery", [`DNS:${host}`]), place);
+    const store = await startMember(lab, etcd, { name: "store", place, flags: [] });
+    await store.program.waitForOutput(READY);
+    const adminKeys = join(lab.dir, "admin.keys");
+    writeFileSync(adminKeys, "ops Zq3vN8xK1mW7tB5yR2cL9hF4\n");
+    const services = hosts.map((address) => {
+      const args = readPublicCommand(file, {
+        ADDRESS: address,
+        BALANCER: FRONT_ENDS.join(),
+        FILE: adminKeys,
+        "…": store.clientUrl,
+      });
+      // The front ends share this machine, so each gets port 53 of one address.
+      args.push(`--listen-dns=${address}:53`, `--data-dir=${join(lab.dir, address)}`);
+      return lab.start("quorate", QUORATE, args, { place });
+    });
+    await Promise.all(services.map((service) => service.waitForOutput(/ready to serve discovery requests/)));
+
+    const curl = (client: string, path: string, ...args: readonly string[]): Promise<string> =>
+      lab.ok(
+        "curl",
+        ["-sS", "--cacert", authority.ca, "--interface", client, ...args, `https://${host}${path}`],
+        { place },
+      );
+    const boot = async (kind: typeof etcd, toFlags: (url: string) => string[]): Promise<void> => {
+      const url = await eventually("the balancer has a front end", () =>
+        curl(bystander, "/new?size=2", "--fail"),
+      );
+      const options = { place, flags: toFlags(url), env: { SSL_CERT_FILE: authority.ca } };
+      const first = await startMember(lab, kind, { name: "infra0", ...options });
+      await first.program.waitForOutput(WAITING);
+      const second = await startMember(lab, kind, { name: "infra1", ...options });
+      await Promise.all([first.program.waitForOutput(READY), second.program.waitForOutput(READY)]);
+    };
+    await boot(etcd, (url) => ["--discovery", url]);
+    if (etcd37.type === "found")
+      await boot(etcd37.value, (url) => [
+        `--discovery-token=${url.slice(-32)}`,
+        `--discovery-endpoints=https://${host}:443`,
+        "--discovery-insecure-transport=false",
+        `--discovery-cacert=${authority.ca}`,
+      ]);
+
+    const statusOnly = ["-o", "/dev/null", "-w", "%{http_code} "];
+    expect(await curl(flooder, "/new?size=[1-9]&label=a[1-9]", "--parallel", ...statusOnly)).toContain("429");
+    expect(await curl(bystander, "/new", ...statusOnly)).toBe("200");
+    // The limit refills within a second, so only the log proves that the service tells the two clients apart.
+    await expect
+      .poll(() => services.map(({ output }) => output).join())
+      .toContain(`"remote-addr":"${flooder}"`);
+  },
+);
