@@ -17,6 +17,8 @@ discovery:
     enabled: true
     zone: discovery.internal
     service: { type: ClusterIP, annotations: {} }
+  # On the internet, also set env.QUORATE_PUBLIC to the host name, so that strangers cannot fill the registry.
+  # "On the internet" in `quorate docs discovery/containers` has the values that go with it.
   ingress:
     enabled: false
     host: ""
@@ -101,6 +103,8 @@ podMonitor:
   alerts: true
   # The labels by which your Prometheus selects both.
   labels: {}
+  # With env.QUORATE_PUBLIC, the metrics need an admin key: { credentials: { name: SECRET, key: KEY_IN_THE_SECRET } }.
+  authorization: {}
 
 # The chart adds the labelSelector. Use DoNotSchedule if a pod should rather wait than crowd a node.
 topologySpreadConstraints:

@@ -2,7 +2,7 @@
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { parseAllDocuments } from "yaml";
+import { parse, parseAllDocuments } from "yaml";
 import { VERSION } from "#lib/version.ts";
 import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
@@ -114,6 +114,24 @@ test("the labels by which Prometheus selects its objects win over the common lab
   const manifests = await render(context, { ...CLUSTER_VALUES, podMonitor, commonLabels });
   for (const title of ["PodMonitor shop", "PrometheusRule shop"])
     expect(find(manifests, title)?.metadata.labels).toMatchObject({ release: "prometheus", team: "shop" });
+});
+
+test("the guide's values for the internet keep the zone and the URL, and give Prometheus the admin key", async (context) => {
+  const guide = readFileSync(join(DEPLOY, "../docs/discovery/containers.md"), "utf8");
+  const values = parse(/^# public\.yaml\n([^`]+)/m.exec(guide)?.[1] ?? "") as { podMonitor: object };
+  const podMonitor = { ...values.podMonitor, enabled: true };
+  const manifests = await render(context, { ...values, mode: "discovery", podMonitor });
+  const env = [
+    { name: "QUORATE_PUBLIC", value: "discovery.example.com" },
+    { name: "QUORATE_DNS_ZONE", value: "discovery.internal" },
+    { name: "QUORATE_PUBLIC_URL", value: "http://shop.default.svc.cluster.local:8087" },
+  ];
+  expect(find(manifests, "StatefulSet shop")?.spec.template?.spec.containers).toMatchObject([
+    { env: expect.arrayContaining(env) },
+  ]);
+  expect(find(manifests, "PodMonitor shop")?.spec).toMatchObject({
+    podMetricsEndpoints: [{ authorization: { credentials: { name: "discovery-admin", key: "ops.key" } } }],
+  });
 });
 
 test("a zero in env replaces the chart's default, and empty keys in a values file mean no values", async (context) => {

@@ -12,6 +12,9 @@ spec:
   podMetricsEndpoints:
     {{- range $port, $job := $isCluster | ternary (dict "metrics" "etcd" "status" "agents") (dict "http" "quorate") }}
     - port: {{ $port }}
+      {{- with $.Values.podMonitor.authorization }}
+      authorization: {{ toJson . }}
+      {{- end }}
       relabelings:
         - { action: replace, targetLabel: job, replacement: {{ $job }} }
         - { action: replace, targetLabel: service, replacement: {{ $name }} }
