@@ -70,6 +70,7 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
     `--key-file=${key}`,
     `--storage-limit=${options.storageLimit}`,
     `--token-ttl=${options.tokenMinutes}m`,
+    `--cluster-ttl=${options.tokenMinutes}m`,
   ];
   let etcdStore: Program | undefined;
   if (options.store === "etcd") {
