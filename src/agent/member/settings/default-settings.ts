@@ -84,7 +84,7 @@ function chooseUrls(given: Given, side: Side, listenHost: string, advertisedHost
   const reachable = urls.filter(({ host }) => !isLoopback(host));
   const [model] = [...reachable.filter(isHttps), ...reachable, ...urls.filter(isHttps), ...urls];
   const { scheme = "https", port = side.port, host = "" } = model ?? {};
-  const toUrl = (each: string): string => `${scheme}://${joinHostPort(each, port)}`;
+  const toUrl = (each: string): string => `${scheme}://${joinHostPort(each.replace("%", "%25"), port)}`;
   // Plain text is served only where the operator has asked for it.
   const staysThere = isLoopback(host) || (scheme === "http" && isIP(host) !== 0);
   return {

@@ -36,6 +36,11 @@ test.for([
   ["", "https://0.0.0.0:2379", "https://10.0.0.7:2379"],
   ["--initial-advertise-peer-urls=https://a.test:1", "https://0.0.0.0:2379", "https://a.test:2379"],
   ["--listen-peer-urls=https://[fd00::1]:1", "https://[fd00::1]:2379", "https://[fd00::1]:2379"],
+  [
+    "--listen-peer-urls=https://[fe80::1%25eth0]:1",
+    "https://[fe80::1%25eth0]:2379",
+    "https://[fe80::1%25eth0]:2379",
+  ],
   ["--advertise-client-urls=https://a.test:1", "https://0.0.0.0:1", "https://a.test:1"],
   ["--advertise-client-urls=http://10.1.1.1:1", "http://10.1.1.1:1", "http://10.1.1.1:1"],
   [
