@@ -211,5 +211,6 @@ const LOOKUP_FAILURES: Readonly<Record<string, string>> = {
   EREFUSED: "server misbehaving",
   ECONNREFUSED: "connection refused",
   ETIMEOUT: "i/o timeout",
-  EAI_AGAIN: "i/o timeout",
+  // The C library gives this code for a timeout, but also for a server that refuses the query or fails.
+  EAI_AGAIN: "Temporary failure in name resolution",
 };

@@ -50,7 +50,7 @@ const getProblemsByCode = (): Readonly<Record<string, Problem>> => ({
   ENETUNREACH: { problem: "the network is unreachable" },
   ETIMEDOUT: { problem: "the connection timed out" },
   ENOTFOUND: { problem: "no such host" },
-  EAI_AGAIN: { problem: "the name server does not answer" },
+  EAI_AGAIN: { problem: "the name server does not answer, or refuses the query" },
   DEPTH_ZERO_SELF_SIGNED_CERT: {
     problem: "its certificate is self-signed",
     advice: `pass its ${describeCaFileSetting()}`,

@@ -41,7 +41,8 @@ test.each([
   ["ENOTFOUND", "lookup a: no such host"],
   ["ENODATA", "lookup a: no such host"],
   ["ESERVFAIL", "lookup a: server misbehaving"],
-  ["EAI_AGAIN", "lookup a: i/o timeout"],
+  ["ETIMEOUT", "lookup a: i/o timeout"],
+  ["EAI_AGAIN", "lookup a: Temporary failure in name resolution"],
   ["EOTHER", "lookup a: x"],
 ])("RetryingResolver gives up on %s with Go's error message", async (code, message) => {
   const { logger, lines } = createRecordingLogger();
