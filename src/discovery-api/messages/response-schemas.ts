@@ -136,6 +136,7 @@ export const MEMBER_CHANGE = defineObject<status.MemberChange>({
     "the peer URL that etcd reads from the SRV records, or did until the removal",
   ),
   steps: describe(v.array(TEXT), "the steps that remain for the cluster, because the edit only changes DNS"),
+  warnings: describeOptional(v.array(TEXT), "risky settings; absent within the response to a whole list"),
 });
 
 export const SETTING_CHANGE = defineObject<status.SettingChange>({

@@ -76,6 +76,8 @@ export interface MemberChange {
   readonly name: string;
   readonly published_url: string;
   readonly steps: readonly string[];
+  /** The token's warnings. Absent within a ListChange, which has them once, and from a service before 0.8. */
+  readonly warnings?: readonly string[] | undefined;
 }
 
 /** A setting that an edit has changed. An absent value stands for the default. */

@@ -92,7 +92,8 @@ async function applyEdit(
 ): Promise<MemberChange> {
   const caller = await admitOwner(services, c, credentials);
   const edited = await services.discovery.editMember(c.get("token"), edit, caller);
-  return describeChange(services, edited.cluster, edited);
+  const warnings = listTokenWarnings(services.discovery.rules, edited.cluster);
+  return { ...describeChange(services, edited.cluster, edited), warnings };
 }
 
 async function replaceList(services: HttpServices, c: HttpContext): Promise<ListChange> {

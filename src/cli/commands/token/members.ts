@@ -183,6 +183,7 @@ function chooseClient(token: string, values: ServiceValues, given: ReadonlySet<s
 }
 
 function printChange(output: { readonly json: boolean }, result: MemberChange): void {
+  for (const warning of result.warnings ?? []) printNote(`warning: ${warning}`);
   printLines(output, result, formatMemberChange(result));
 }
 

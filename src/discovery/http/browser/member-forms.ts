@@ -91,7 +91,9 @@ export function renderEditResult(result: MemberChange | Error, tokenLink: string
   const title = `Member ${result.name} ${result.change}`;
   const detail = html`DNS ${result.change === "removed" ? "no longer lists" : "lists"} <code>${result.published_url}</code>.`;
   const steps = result.steps.map((step) => html`<li>${renderStep(step)}</li>`);
-  return { title, main: html`${verdict("good", title, detail)}<ol id="steps">${steps}</ol>${back}` };
+  const warnings = (result.warnings ?? []).map((text) => html`<p>Warning: ${formatMessageHtml(text)}</p>`);
+  const main = html`${verdict("good", title, detail)}${warnings}<ol id="steps">${steps}</ol>${back}`;
+  return { title, main };
 }
 
 /** Turns a step into a sentence, with the commands between its backticks as code. */

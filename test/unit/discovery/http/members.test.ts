@@ -291,3 +291,19 @@ describe("etcd's discovery protocols", () => {
     await expect(read("0".repeat(32))).rejects.toMatchObject({ code: "token_unknown" });
   });
 });
+
+test("one edit gets the same warnings as the whole list, also on the page", async () => {
+  const { app, edit, path } = await openToken();
+  const url = "http://10.0.0.1:2390";
+  const { warnings } = (await (await edit("c", url)).json()) as MemberChange;
+  const body = new URLSearchParams(`${TWO}&member=c=${url}`);
+  const list = await app.request(`${path}/members`, { method: "PUT", body });
+  expect(await list.json()).toMatchObject({ warnings: [expect.stringContaining("share the host")] });
+  expect(warnings).toEqual(['"a", "c" share the host 10.0.0.1, and would fail together']);
+  const page = await app.request(`${path}/members`, {
+    method: "POST",
+    headers: { Accept: "text/html" },
+    body: form({ name: "c", url }),
+  });
+  expect(await page.text()).toContain("share the host");
+});

@@ -16,6 +16,12 @@ const SEPARATOR = "\n-- end of response --\n";
 const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
   // An edit's steps link to the guide instead of repeating it.
   [/"steps": \[\n[^]*?\n *\]/g, '"steps": …'],
+  // The edit of one member returns the token's warnings.
+  [/(?<="published_url": .*\n {2}"steps": (?:…|\[\])),\n {2}"warnings": \[[^]*?\](?=\n\})/g, ""],
+  // The advice for a token that is gone begins with what a running cluster needs.
+  [/if the cluster is running, replace this member \(.*?\); only for a new cluster, /g, ""],
+  [/get a new token: curl/g, "get a new one: curl"],
+  [/(?<=this token was deleted at \S+; )[^"\n]*`quorate new --signed`[^"\n]*/g, "…"],
   // The status has the token's settings.
   [/(?:\n *)?"settings": ?\{[^}]*\},/g, ""],
   // The sentence on a token's lifetime goes on differently after its date.
