@@ -5,16 +5,17 @@ import { explainSqliteError, type SqliteAdvice } from "#lib/files/sqlite-errors.
 
 /** A member cannot rebuild a damaged file from its log, because the log starts after a snapshot. */
 const REPLACE =
-  "remove this member from the cluster and add it again with an empty data directory, or restore a snapshot " +
-  "(`quorate ctl snapshot restore`)";
+  "remove this member from the cluster and add it again with an empty data directory; only if the cluster has lost " +
+  "its quorum, restore a snapshot (`quorate ctl snapshot restore`)";
+const RESTART_FIRST = `check the disk, and restart the member; if the error returns, ${REPLACE}`;
 
 const ADVICE: SqliteAdvice = {
   readOnly: { code: "backend_read_only" },
   denied: { code: "backend_unwritable" },
   missing: { code: "backend_missing" },
   inUse: { code: "backend_in_use", advice: "stop that process" },
-  notDatabase: { code: "backend_damaged", advice: REPLACE },
-  damaged: { code: "backend_damaged", advice: REPLACE },
+  notDatabase: { code: "backend_damaged", advice: RESTART_FIRST },
+  damaged: { code: "backend_damaged", advice: RESTART_FIRST },
   io: { code: "disk_error" },
 };
 

@@ -3,7 +3,7 @@ import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts"
 
 /** The advice for a member that has lost its log. */
 const REPLACE =
-  "restore the data directory from a backup, or remove this member from the cluster and add it again with an empty data directory";
+  "remove this member from the cluster and add it again with an empty data directory; only if the cluster has lost its quorum, restore a backup";
 
 /** The error for damage that a power failure cannot explain. Nothing after the damage can be trusted. */
 export function walCorruptError(

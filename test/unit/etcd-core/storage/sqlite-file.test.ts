@@ -1,6 +1,7 @@
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { wrapSqliteError } from "#etcd-core/storage/sqlite-failure.ts";
 import { configureLoader, configureWriter, createFile, openFile } from "#etcd-core/storage/sqlite-file.ts";
 import { createSnapFolder } from "./support/files.ts";
 
@@ -18,4 +19,9 @@ test("neither a bulk load nor the first writer of a database creates a journal f
   configureWriter(writer, true);
   expect(writer.pragma("journal_mode", { simple: true })).toBe("wal");
   writer.close();
+});
+
+test("a read error advises a restart, then a replacement, and a restore only without a quorum", () => {
+  const error = wrapSqliteError("db", Object.assign(new Error("failed"), { code: "SQLITE_CORRUPT" }));
+  expect(String(error)).toMatch(/restart the member; .* remove this member .* lost its quorum, restore/);
 });

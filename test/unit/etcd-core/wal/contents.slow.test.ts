@@ -161,7 +161,9 @@ describe("an inconsistent WAL is rejected", () => {
     expect(read).toThrow(EnvironmentError);
     expect(read).toThrow(expect.objectContaining({ code }) as Error);
     expect(read).toThrow(reason);
-    expect(read).toThrow("restore the data directory from a backup");
+    expect(read).toThrow(
+      "an empty data directory; only if the cluster has lost its quorum, restore a backup",
+    );
   });
 });
 

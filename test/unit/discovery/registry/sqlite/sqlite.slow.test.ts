@@ -14,7 +14,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
-import { openRegistryFile } from "#discovery/registry/sqlite/sqlite-file.ts";
+import { openRegistryFile, toEnvironmentError } from "#discovery/registry/sqlite/sqlite-file.ts";
 import { openSqliteRegistry, type SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
@@ -290,4 +290,12 @@ describe("the SQLite store", () => {
     expect(spawnSync("mount", ["-o", "remount,rw", mount]).status).toBe(0);
     expect((await openStore(path)).load(cluster.token)).toEqual(cluster);
   });
+});
+
+// A disk that loses its power under a running service causes these errors, although the file is intact.
+test.each(["SQLITE_CORRUPT", "SQLITE_NOTADB"])("%s advises a restart before a restore", (code) => {
+  const error = toEnvironmentError(Object.assign(new Error("failed"), { code }), "registry.db");
+  expect(String(error)).toMatch(
+    /check .*the disk.* restart the service; only if .* restore it from a backup/,
+  );
 });
