@@ -8,7 +8,6 @@ import {
   type InitialCluster,
 } from "#discovery-api/client/registration/initial-cluster.ts";
 import {
-  ADOPT_ADVICE,
   ClusterFullError,
   checkMemberName,
   type Registrant,
@@ -149,7 +148,7 @@ export class OpenJoiner {
 
 function toFullResult(cluster: InitialCluster): Extract<MemberStart, { type: "full" }> {
   const count = cluster.members.size;
-  const reason = `the cluster is full (${count} of ${count} members have registered), and this machine has no data; ${ADOPT_ADVICE}`;
+  const reason = `the cluster is full (${count} of ${count} members have registered), and this machine has no data; an open token replaces no member, but the join URL from \`quorate adopt --endpoints URL\` does (see \`quorate docs cluster/adopt\`)`;
   return { type: "full", cluster, reason };
 }
 

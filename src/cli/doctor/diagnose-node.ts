@@ -7,6 +7,7 @@ import { existsSync } from "node:fs";
 import { getSocketPath } from "#agent/api/port-record.ts";
 import { describeData } from "#agent/member/data/read-data.ts";
 import { extractToken } from "#discovery-api/client/http/token-url.ts";
+import { SEE_START_OVER } from "#discovery-api/client/registration/rules.ts";
 import { SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
 import { looksLikeJoinUrl } from "#etcd-core/config/agent-only.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
@@ -260,7 +261,7 @@ async function diagnoseFounders(
       : (finding.code === "token_unreachable" ? unchecked : warning)(
           finding.code,
           finding.what,
-          `none needed to restart from ${data.dataDir}${condition}; to form a new cluster, move that directory aside and run doctor again`,
+          `none needed to restart from ${data.dataDir}${condition}; only for a new, empty cluster, ${SEE_START_OVER}`,
         ),
   );
   return { ...found, isIncomplete: false, section: { ...section, findings } };

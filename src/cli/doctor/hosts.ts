@@ -60,6 +60,9 @@ export function assessReach(
     urls.map((url) => ({ name, url, reach: classifyReach(url) })),
   );
   const elsewhere = all.some(({ reach }) => reach === "network");
+  const correction = isWaiting
+    ? "if it has already registered, see `quorate docs discovery/tokens remove-a-registration`"
+    : "if the cluster is running, also run `etcdctl member update ID --peer-urls=URL`";
   return all
     .filter(({ url, reach }) => {
       const isDefault = /^https?:\/\/(?:localhost|127\.0\.0\.1):2380$/.test(url);
@@ -69,7 +72,7 @@ export function assessReach(
       error(
         "address_unreachable",
         `${name} advertises ${url}, which other machines cannot reach`,
-        `set --initial-advertise-peer-urls on ${name} to a reachable address; if ${name} has already registered, start all members with a new token`,
+        `set --initial-advertise-peer-urls on ${name} to a reachable address; ${correction}`,
       ),
     );
 }

@@ -4,6 +4,7 @@ import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { TlsFiles } from "#net/pki/tls.ts";
 import { createTokenService, type TokenService } from "./http/token-service.ts";
+import { MISSING_TOKEN_ADVICE } from "./registration/rules.ts";
 import type { TokenProtocol } from "./registration/token-protocol.ts";
 import { createV2Protocol } from "./v2/protocol.ts";
 import { readV2 } from "./v2/requests.ts";
@@ -58,7 +59,7 @@ export class TokenClient {
     throw new RefusedError(
       "token_unknown",
       `the token ${this.protocol.token} does not exist, has expired or has no valid size`,
-      { advice: "for a new cluster, get a token with `quorate new`" },
+      { advice: MISSING_TOKEN_ADVICE },
     );
   }
 }

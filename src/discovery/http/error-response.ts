@@ -29,7 +29,7 @@ export function handleUnknownPath({ discovery, urls }: HttpServices, pages: Brow
   return (c) => {
     if (wantsPage(c)) return pages.serveNotFound(c);
     const baseUrl = urls.getBaseUrl(c);
-    const cause = `no such path: ${baseUrl}/ lists the paths, and a token has 32 lower-case hex digits; get a new one: ${formatNewTokenCommand(baseUrl)}`;
+    const cause = `no such path: ${baseUrl}/ lists the paths, and a token has 32 lower-case hex digits; for a new cluster, get one: ${formatNewTokenCommand(baseUrl)}`;
     return v2Error("keyNotFound", cause, discovery.tokens.baseIndex);
   };
 }
@@ -88,7 +88,8 @@ function adviseOnMissingToken({ urls }: HttpServices, c: HttpContext, error: Tok
   if (!isCustom || error.code !== "token_unknown")
     return error.formatWithAdvice(baseUrl, isSignedToken(token));
   const path = KEYS_ROOT + token.split("/").map(encodeURIComponent).join("/");
-  return `this custom token does not exist or has expired; create it: curl -X PUT ${baseUrl}${path}/_config/size -d value=3`;
+  const create = `create it: curl -X PUT ${baseUrl}${path}/_config/size -d value=3`;
+  return `this custom token does not exist or has expired; ${TokenGoneError.formatAdvice(baseUrl, create)}`;
 }
 
 /** Advises restoring the token. A new token would have other DNS names, but a running cluster needs the old ones. */

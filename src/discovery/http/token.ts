@@ -169,7 +169,8 @@ export async function readConfig(
 
 export function rejectSizeChange(c: HttpContext): never {
   checkNotSigned(c.get("token"));
-  throw new V2Rejection("readOnly", "the size of a token cannot be changed; get a new token instead");
+  const advice = "grow a running cluster with `etcdctl member add`, or get a new token for a new cluster";
+  throw new V2Rejection("readOnly", `the size of a token cannot be changed; ${advice}`);
 }
 
 // ---- /:token/:member

@@ -12,15 +12,17 @@ export class RetryLaterError extends RefusedError {
   }
 }
 
-/**
- * The token is unknown, expired or deleted. The HTTP and gRPC layers know the service's URL, so they add the command
- * that creates a new token.
- */
+/** The token is unknown, expired or deleted. The HTTP and gRPC layers know the service's URL, so they add the advice. */
 export class TokenGoneError extends RefusedError {
+  /** etcd logs this. Its user may not have quorate, so the link leads to the service's own copy of the guide. */
+  static formatAdvice(url: string, create = `get a new token: ${formatNewTokenCommand(url)}`): string {
+    return `if the cluster is running, replace this member (see ${url}/docs/cluster/by-hand#replace-a-failed-member); only for a new cluster, ${create}`;
+  }
+
   formatWithAdvice(baseUrl: string, isSigned = false): string {
-    if (!isSigned) return `${this.message}; get a new one: ${formatNewTokenCommand(baseUrl)}`;
+    if (!isSigned) return `${this.message}; ${TokenGoneError.formatAdvice(baseUrl)}`;
     return this.code === "token_deleted"
-      ? `${this.message}; get a new one with \`quorate new --signed\`, or bring it back for a running cluster with \`quorate adopt --join-url JOIN_URL\``
+      ? `${this.message}; if the cluster is running, bring it back with \`quorate adopt --join-url JOIN_URL\`; only for a new cluster, get a new one with \`quorate new --signed\``
       : `${this.message}; a running cluster creates it again with its next report, or with \`quorate adopt --join-url JOIN_URL\``;
   }
 }

@@ -27,7 +27,7 @@ export function removeMember(
     rejectRequest(
       "sealed",
       `cannot delete ${describeMemberByName(member)} because the cluster is complete (${cluster.size} of ${cluster.size})`,
-      { advice: "use `etcdctl member remove`" },
+      { advice: "a complete token keeps its founders, even if the cluster has removed them" },
     );
   // A waiting v2 client can be forced to reread the token. A v3 client would keep counting the deleted member.
   const waiting = cluster.members.find(({ protocol }) => protocol === "v3");

@@ -19,7 +19,7 @@ import type { MemberId, Token, TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken, requireOpen } from "../rules/cluster-rules.ts";
 import { getWantedSize } from "../rules/current-members.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
-import { formatNewTokenCommand, rejectRequest } from "../rules/rejection.ts";
+import { formatNewTokenCommand, rejectRequest, TokenGoneError } from "../rules/rejection.ts";
 import { checkNotSigned, isSignedToken } from "../rules/signed/signed-only.ts";
 import { tokenToV3Name } from "../rules/v3-name.ts";
 import type { TokenLookup } from "../service/live-tokens.ts";
@@ -65,7 +65,8 @@ export class RegistryKv {
       const isForSize = range.isSingle && parseV3KeyName(request.key)?.type === "size";
       const hasKeys = found.type === "live" && found.cluster.kind !== "dns";
       if (!hasKeys && isForSize && this.#missing.isFirst(call.remoteAddress)) {
-        if (found.type !== "live") rejectMissing(range.token, found);
+        if (found.type !== "live")
+          rejectMissing(range.token, found, this.#services.urls.getCallBaseUrl(call));
         requireOpen(found.cluster, this.#services.dns);
       }
       const pairs = hasKeys ? listPairs(found.cluster, range) : [];
@@ -147,9 +148,9 @@ export class RegistryKv {
   }
 
   async #putMember(token: Token, id: MemberId, value: string, call: ServerCall): Promise<PutResult> {
-    const { discovery, clients, metrics } = this.#services;
+    const { discovery, clients, metrics, urls } = this.#services;
     const found = isMintedToken(token) ? undefined : await discovery.tokens.find(token);
-    if (found?.type === "unknown") rejectMissing(token, found);
+    if (found?.type === "unknown") rejectMissing(token, found, urls.getCallBaseUrl(call));
     const from = clients.getCallAddress(call);
     const registration = await discovery.register({
       token,
@@ -173,7 +174,7 @@ export class RegistryKv {
 }
 
 /** @throws RefusedError explaining why the token is missing. */
-function rejectMissing(token: Token, found: Exclude<TokenLookup, { type: "live" }>): never {
+function rejectMissing(token: Token, found: Exclude<TokenLookup, { type: "live" }>, url: string): never {
   checkNotSigned(token);
   if (found.type === "gone") return rejectMissingToken(found.tombstone);
   const name = tokenToV3Name(token) ?? token;
@@ -187,7 +188,10 @@ function rejectMissing(token: Token, found: Exclude<TokenLookup, { type: "live" 
   return isMintedToken(token)
     ? rejectMissingToken(undefined)
     : rejectRequest("token_unknown", "this custom token does not exist or has expired", {
-        advice: `create it: etcdctl put /_etcd/registry/${name}/_config/size 3`,
+        advice: TokenGoneError.formatAdvice(
+          url,
+          `create it: etcdctl put /_etcd/registry/${name}/_config/size 3`,
+        ),
       });
 }
 

@@ -48,7 +48,7 @@ function warnIfEven({ members }: InitialCluster, domain: string, logger: Logger)
       size: members.size,
       hint:
         `${members.size} members tolerate no more failures than ${members.size - 1}, and members that see different ` +
-        "records cannot form one cluster; if a record is missing, publish it and start all members with empty data directories",
+        "records cannot form one cluster; if a record is missing, publish it and add its member with `etcdctl member add`",
     },
     "the SRV records list an even number of members, so a record may be missing",
   );

@@ -128,7 +128,11 @@ test("after a restore of the service, the advice of `registry copy` and doctor b
   const restarted = await startAll(domain);
   await restarted[0]?.program.waitForOutput(/no such host/);
   for (const target of [url, domain])
-    expect((await lab.run(QUORATE, ["doctor", target], { place })).output).toMatch(advice);
+    expect((await lab.run(QUORATE, ["doctor", target], { place })).output).toContain(
+      `\`quorate docs troubleshoot/doctor ${target === url ? "the-token-is-gone" : "the-members-dns-names-are-gone"}\``,
+    );
+  const repair = await lab.ok(QUORATE, ["docs", "troubleshoot/doctor", "the-members-dns-names-are-gone"]);
+  expect(repair).toMatch(/Idempotency-Key.*quorate\s+token\s+restore/s);
 
   expect(await create()).toBe(url);
   await service.curl("--fail-with-body", "-XPUT", "-d", list, `${url}/members`);

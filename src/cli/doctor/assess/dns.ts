@@ -6,12 +6,7 @@ import { plural } from "#lib/plural.ts";
 import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
 import type { ClientRecord } from "./client-records.ts";
-import {
-  describeExpiringNames,
-  describeUnknownDomain,
-  findTokenDomain,
-  RESTORE_DNS_TOKEN,
-} from "./token-names.ts";
+import { describeExpiringNames, describeUnknownDomain, findTokenDomain, SEE_REPAIR } from "./token-names.ts";
 import { adviseOnRebinding, assessZone, describeZone, isWithinDomain, type ObservedZone } from "./zone.ts";
 
 export interface SrvRecord {
@@ -150,7 +145,7 @@ function assessAbsence(facts: DnsFacts, failure: string | undefined): Finding {
     `there are no SRV records at ${names.join(" or ")}`,
     facts.nameServer
       ? checkPath
-      : `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); ${RESTORE_DNS_TOKEN}; if the records exist, ${checkPath}`,
+      : `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); if the domain had records before, ${SEE_REPAIR}; if the records exist, ${checkPath}`,
   );
 }
 

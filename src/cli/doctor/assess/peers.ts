@@ -171,7 +171,7 @@ function assessClusters(responding: readonly RespondingPeer[], { identity }: Pee
       error(
         "wrong_cluster",
         `the data directory belongs to cluster ${formatId(identity.clusterId)}, but the other members are in ${formatId(clusterId)}`,
-        "correct --data-dir, or start with --rejoin; without a join URL, move the directory aside and join with `etcdctl member add`",
+        "check --data-dir, and which cluster has your data; only if the other members have it, start with --rejoin, or without a join URL, move the directory aside and join with `etcdctl member add`",
       ),
     ];
   }

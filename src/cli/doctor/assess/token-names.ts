@@ -11,9 +11,6 @@ const TOKEN_DOMAIN = new RegExp(`(?:^|\\.)(${HASHED_LABEL_PREFIX}[0-9a-f]{32}\\.
 
 export const SEE_REPAIR = "see `quorate docs troubleshoot/doctor the-members-dns-names-are-gone`";
 
-export const RESTORE_DNS_TOKEN =
-  "if the service has lost a DNS token, as after a restore from an older backup, its owner can repeat /new with the same Idempotency-Key and then PUT $URL/members, or the operator can run `quorate token restore`";
-
 /** Returns the generated domain that a name belongs to, if there is one. */
 export function findTokenDomain(name: string): string | undefined {
   return TOKEN_DOMAIN.exec(name)?.[1];
@@ -44,7 +41,7 @@ export function describeUnknownDomain(domain: string, checkResolver: string): Fi
   return error(
     "token_unknown",
     `${domain} has no records, so either its token has expired, was deleted or was lost, or the query does not reach its discovery service`,
-    `run \`curl "$URL?status"\`; if the token exists, ${checkResolver}; ${RESTORE_DNS_TOKEN}; if it is gone for good and a cluster booted from it, ${SEE_REPAIR}`,
+    `run \`curl "$URL?status"\`; if the token is gone, ${SEE_REPAIR}; otherwise ${checkResolver}`,
   );
 }
 
@@ -57,7 +54,7 @@ export function* assessLostNames(peerUrls: readonly string[]): Generator<Finding
   if (hosts.length === 0) return;
   yield error(
     "peer_names_gone",
-    `the members reach each other by names that do not resolve on this machine, because their token has expired, was deleted or lost, or does not list them, or because the query does not reach its discovery service: ${hosts.join(", ")}`,
-    `if the service is down, start it; if the members have --name-server, give it to doctor too; if a DNS token lacks the member, add it with \`quorate token set-member\`; ${RESTORE_DNS_TOKEN}; otherwise add each name with its member's address to /etc/hosts on every member, which loses no data (${SEE_REPAIR})`,
+    `the members reach each other by a discovery token's names, which do not resolve on this machine: ${hosts.join(", ")}`,
+    `check with \`curl "$URL?status"\` that the token still exists and lists them; to bring the names back without losing data, ${SEE_REPAIR}`,
   );
 }

@@ -1,20 +1,18 @@
 /** Finds the reasons why a discovery token cannot form a cluster. Pure. */
 
 import { buildInitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
+import {
+  LOST_DATA_ADVICE,
+  MISSING_TOKEN_ADVICE,
+  SEE_REPLACEMENT,
+  SEE_START_OVER,
+} from "#discovery-api/client/registration/rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import {
-  adviseMovingData,
-  assessSize,
-  error,
-  type Finding,
-  type ReportSection,
-  unchecked,
-} from "../finding.ts";
+import { assessSize, error, type Finding, type ReportSection, unchecked } from "../finding.ts";
 import { type AdvertisedMember, assessReach, parseListedMembers } from "../hosts.ts";
 import type { ClientRecord } from "./client-records.ts";
 import { assessTokenService, type ServiceFacts } from "./service.ts";
-import { RESTORE_DNS_TOKEN, SEE_REPAIR } from "./token-names.ts";
 
 export interface DnsTokenFacts {
   readonly type: "dns";
@@ -127,7 +125,7 @@ export function assessToken(
 ): ReportSection {
   if (facts.type === "found") return assessFound(facts, self, use);
   if (facts.type === "dns") return assessDnsToken(facts, self !== undefined);
-  return tokenSection(url, explainReadFailure(facts));
+  return tokenSection(url, explainReadFailure(facts, self !== undefined));
 }
 
 const tokenSection = (seen: string, ...findings: Finding[]): ReportSection => ({
@@ -150,7 +148,10 @@ function assessDnsToken({ domain, members }: DnsTokenFacts, isMembersToken: bool
   return tokenSection(seen, error("token_needs_srv", "a member cannot register with a DNS token", fix));
 }
 
-function explainReadFailure(facts: Exclude<TokenFacts, { type: "found" | "dns" }>): Finding {
+function explainReadFailure(
+  facts: Exclude<TokenFacts, { type: "found" | "dns" }>,
+  hasSelf: boolean,
+): Finding {
   switch (facts.type) {
     case "unreachable":
       if (facts.obstacle !== undefined) return error("token_unreachable", ...OBSTACLES[facts.obstacle]);
@@ -165,7 +166,9 @@ function explainReadFailure(facts: Exclude<TokenFacts, { type: "found" | "dns" }
       return error(
         "token_unknown",
         "the token does not exist: it has expired, was deleted, is mistyped, or was lost with the service's data",
-        `check the URL; ${RESTORE_DNS_TOKEN}; members that booted from this URL restart without it, but for those that booted with --discovery-srv, ${SEE_REPAIR}; if the cluster never formed, ${NEW_TOKEN}`,
+        hasSelf
+          ? `check the URL; ${MISSING_TOKEN_ADVICE}`
+          : "check the URL; a running cluster needs no new token, so see `quorate docs troubleshoot/doctor the-token-is-gone`",
       );
     case "foreign":
       return error(
@@ -239,12 +242,13 @@ function* assessSpelling({ name }: ExaminedMember, others: readonly string[]): G
 
 function assessUse({ usedDataDirs = [] }: TokenUse, missing: number): readonly Finding[] {
   if (missing === 0) return [];
-  // A member writes its log only after its token is complete, so these logs come from another token.
+  // A member writes its log only after its token is complete, so these logs come from another token. That may be the
+  // real cluster: one of its members was wiped, and its owner has tried to repair it with a new token.
   return usedDataDirs.map((dataDir) =>
     error(
       "data_dir_old",
       `${dataDir} belongs to an earlier cluster, so its member ignores this token and never registers`,
-      adviseMovingData(dataDir),
+      `if that cluster has your data, keep this directory, and replace any member that has lost its own (${SEE_REPLACEMENT}); only for a new, empty cluster, ${SEE_START_OVER}`,
     ),
   );
 }
@@ -255,12 +259,13 @@ function describeIncomplete(
   self: ExaminedMember | undefined,
 ): Finding {
   const isSelfMissing = self !== undefined && !names.includes(self.name);
+  const start = isSelfMissing
+    ? `start ${self.name} with these settings, or read its log if it is already running`
+    : "start each missing member with this token, or run `quorate doctor -- etcd …` on its machine if it is already running";
   return error(
     "token_incomplete",
     `the cluster is waiting for ${plural(missing, names.length === 0 ? "member" : "more member")}${isSelfMissing ? `; ${self.name} has not registered` : ""}`,
-    isSelfMissing
-      ? `start ${self.name} with these settings; if it is already running, its log says why it cannot register (${ETCD_37_HINT})`
-      : `start each missing member with this token; if it is already running, run \`quorate doctor -- etcd …\` on its machine (${ETCD_37_HINT})`,
+    `for a new cluster, ${start} (${ETCD_37_HINT}); to repair an existing cluster instead, ${SEE_REPLACEMENT}`,
   );
 }
 
@@ -294,7 +299,7 @@ function assessSelf(
       error(
         "member_lost_data",
         `${self.name} has already registered but its data directory is empty, so it exits with "duplicate id"`,
-        `${USE_JOIN}; if the cluster never had a quorum, ${NEW_TOKEN} and with empty data directories`,
+        `check --data-dir; ${LOST_DATA_ADVICE}`,
       ),
     ];
   }
@@ -313,7 +318,7 @@ function assessSelf(
     error(
       "token_full",
       `the cluster is full, and ${self.name} is not a member`,
-      `${USE_JOIN}; to add a member, run \`etcdctl member add\`; for a new cluster, create a new token`,
+      `${USE_JOIN}; to add a member, run \`etcdctl member add\`; only for a new cluster, create a new token`,
     ),
   ];
 }

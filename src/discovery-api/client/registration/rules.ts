@@ -13,8 +13,16 @@ interface Registration {
   readonly value: string;
 }
 
-export const ADOPT_ADVICE =
-  "an open token replaces no member, but the join URL from `quorate adopt --endpoints URL` does (see `quorate docs cluster/adopt`)";
+export const SEE_REPLACEMENT = "see `quorate docs cluster/by-hand replace-a-failed-member`";
+export const SEE_START_OVER = "see `quorate docs troubleshoot/doctor start-over`";
+
+/**
+ * A member without data cannot tell whether its cluster has formed. If it has, and its owner follows the advice for a new
+ * cluster, the result is an empty cluster. So this advice always comes first.
+ */
+const REPLACE_IF_RUNNING = `if the cluster is running, replace this member (${SEE_REPLACEMENT})`;
+export const MISSING_TOKEN_ADVICE = `${REPLACE_IF_RUNNING}; only for a new cluster, get a new token with \`quorate new\``;
+export const LOST_DATA_ADVICE = `${REPLACE_IF_RUNNING}; only if it never had a quorum, start over with a new token (${SEE_START_OVER})`;
 
 /** Other members have filled the cluster. */
 export class ClusterFullError extends RefusedError {
@@ -27,9 +35,7 @@ export class ClusterFullError extends RefusedError {
       "cluster_full",
       `discovery: cluster is full: the token is for ${plural(values.length, "member")}, and ${values.join(",")} registered first`,
       {
-        advice:
-          "to grow the running cluster use `etcdctl member add`; for a new cluster get a new token with `quorate " +
-          `new\`; ${ADOPT_ADVICE}`,
+        advice: `to grow the running cluster, use \`etcdctl member add\`; to replace a member, ${SEE_REPLACEMENT}; only for a new cluster, get a new token with \`quorate new\``,
       },
     );
     this.values = values;
@@ -79,13 +85,7 @@ export function createDuplicateIdError(id: string, cause: string): RefusedError 
   return new RefusedError(
     "duplicate_id",
     `discovery: found duplicate id: ${id} is already registered: ${cause}`,
-    {
-      advice:
-        "check --data-dir; if the member lost its data, " +
-        "run `etcdctl member remove` and `member add`; if the cluster never had a quorum, " +
-        "start all members with a new token and empty data directories; otherwise give it a unique peer URL; " +
-        ADOPT_ADVICE,
-    },
+    { advice: `check --data-dir, and that the peer URL is unique; ${LOST_DATA_ADVICE}` },
   );
 }
 

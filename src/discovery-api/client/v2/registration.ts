@@ -22,6 +22,7 @@ import {
   checkNoConflict,
   createDuplicateIdError,
   createMemberRemovedError,
+  MISSING_TOKEN_ADVICE,
   type Registrant,
   type RegistrationProgress,
   toRegistrationProgress,
@@ -167,7 +168,7 @@ export class V2Registration {
     const { errorCode, message } = response;
     if (errorCode === V2_ERROR.keyNotFound) {
       throw new RefusedError("token_unknown", `${message}: the token does not exist or has expired`, {
-        advice: "get a new one with `quorate new` for all members of the cluster",
+        advice: MISSING_TOKEN_ADVICE,
       });
     }
     // The service cannot store anything right now, for example because its disk is full or it has no leader.

@@ -21,6 +21,7 @@ import {
   checkNoConflict,
   createDuplicateIdError,
   createMemberRemovedError,
+  MISSING_TOKEN_ADVICE,
   type Registrant,
   type RegistrationProgress,
   toRegistrationProgress,
@@ -159,7 +160,7 @@ class V3Registration {
         "size_missing",
         `discovery: size key not found: the token ${JSON.stringify(this.#request.token)} does not exist or has expired`,
         {
-          advice: `get one with \`quorate new\`, or create it: \`etcdctl put ${this.#folder}/_config/size 3\``,
+          advice: `${MISSING_TOKEN_ADVICE}, or create this one: \`etcdctl put ${this.#folder}/_config/size 3\``,
         },
       );
     }

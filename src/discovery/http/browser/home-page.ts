@@ -116,7 +116,8 @@ export function renderMissingTokenPage(
     title,
     main: html`${verdict("neutral", title, detail)}
 <p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If it booted with <code>--discovery-srv</code>, its members can no longer find each other, and you have to <a href="${root}docs/troubleshoot/doctor#the-members-dns-names-are-gone">repair it</a>.</p>
-<p>If your cluster has not formed yet, create a new token and start every member with it.</p>
+<p>If a member of a running cluster has lost its data, <a href="${root}docs/cluster/by-hand#replace-a-failed-member">replace that member</a>, because a new token would start an empty cluster.</p>
+<p>For a new cluster, create a new token and start every member with it.</p>
 ${renderTokenForm(root, options, "size")}`,
   };
 }

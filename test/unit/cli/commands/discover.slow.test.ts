@@ -119,7 +119,9 @@ describe("discover fails with one line", () => {
   test("for an unknown token", async () => {
     const { code, stderr } = await discover(`${server()}/${"0".repeat(32)}`, "a");
     expect(code).toBe(1);
-    expect(stderr).toMatch(/^quorate: 100: Key not found \([^\n]*get a new one with `quorate new`[^\n]*\n$/);
+    expect(stderr).toMatch(
+      /^quorate: 100: Key not found \([^\n]*only for a new cluster, get a new token with `quorate new`[^\n]*\n$/,
+    );
   });
 
   test("when the server is not a discovery service", async () => {

@@ -83,7 +83,7 @@ test("every unknown token gets the same 404 error", async () => {
   const { app, createToken, put } = await openHarness();
   await createToken();
   const cause =
-    'no such token: it was never created here, or expired long ago; get a new one: curl "http://localhost/new?size=3"';
+    'no such token: it was never created here, or expired long ago; if the cluster is running, replace this member (see http://localhost/docs/cluster/by-hand#replace-a-failed-member); only for a new cluster, get a new token: curl "http://localhost/new?size=3"';
   const miss = {
     errorCode: 100,
     message: "Key not found",
@@ -394,4 +394,21 @@ test("a registration's warnings are sent in an ASCII-only header", async () => {
   const warning = response.headers.get("x-quorate-warning") ?? "";
   expect(warning).toContain("an even size adds no fault tolerance");
   expect(warning).toMatch(/^[\x20-\x7e]+$/);
+});
+
+test("no rejection sends the owner of a running cluster to a new token", async () => {
+  const { app, createToken, put } = await openHarness({ allowCustomTokens: true });
+  const path = await createToken("?size=1");
+  await put(`${path}/1`, "a=http://10.0.0.1:2380");
+  const deletion = await app.request(`${path}/1`, { method: "DELETE" });
+  expect(await deletion.text()).toContain("a complete token keeps its founders");
+  expect(await (await put(`${path}/_config/size`, "3")).text()).toContain("`etcdctl member add`");
+  const custom = await app.request("/v2/keys/discovery/gone/_config/size");
+  expect(await custom.text()).toMatch(/replace this member .*; only for a new cluster, create/);
+});
+
+test("the page of a missing token links to replacing a member before it offers a new token", async () => {
+  const { app } = await openHarness();
+  const page = await app.request(`/${"0".repeat(32)}`, { headers: { Accept: "text/html" } });
+  expect(await page.text()).toMatch(/by-hand#replace-a-failed-member.*For a new cluster, create/s);
 });

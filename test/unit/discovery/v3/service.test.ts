@@ -150,7 +150,7 @@ describe("a v3 range", () => {
     const names: readonly (readonly [name: string, why: RegExp])[] = [
       [
         "nobody",
-        /^5 this custom token does not exist.*: etcdctl put \/_etcd\/registry\/nobody\/_config\/size 3$/,
+        /^5 this custom token does not exist.* replace this member .*: etcdctl put \/_etcd\/registry\/nobody\/_config\/size 3$/,
       ],
       ["a".repeat(32), /^5 no such token: .*curl "http:\/\/127\.0\.0\.1:(?!8087\b)\d+\/new/],
       [token, /^5 this token was deleted at .*curl "http:\/\/127\.0\.0\.1:(?!8087\b)\d+\/new/],

@@ -1,6 +1,7 @@
 /** Latencies and version skews that cannot be reproduced on one machine. */
 import { expect, test } from "vitest";
 import { assessPeers } from "#cli/doctor/assess/peers.ts";
+import { assessLostNames } from "#cli/doctor/assess/token-names.ts";
 import type { PeerFacts, PeerInfo } from "#cli/doctor/collect/peers.ts";
 
 function peer(name: string, answer: Partial<PeerInfo>): PeerFacts {
@@ -57,4 +58,25 @@ test("a clock may be off by a second plus half a round trip", () => {
   expect(findings(peer("a", { aheadMs: -1050 }))).toEqual({
     clock_skew: expect.stringContaining("is 1.1 s behind this machine's") as string,
   });
+});
+
+test("data from another cluster may be the real data, so doctor asks before it advises giving it up", () => {
+  const section = assessPeers({
+    peers: [peer("a", {})],
+    identity: { clusterId: 2n, nodeId: 1n },
+    isIncomplete: false,
+    srvDomain: undefined,
+    isAutoTls: false,
+    electionMs: 1000,
+    now: new Date(),
+  });
+  expect(section.findings[0]?.fix).toMatch(/which cluster has your data; only if .* aside/);
+});
+
+test("names that no longer resolve get one step, and a link to the others", () => {
+  const [finding] = assessLostNames([`http://a.dns${"0".repeat(32)}.zone.test:2380`]);
+  expect(finding?.fix.split("; ")).toEqual([
+    expect.stringContaining('curl "$URL?status"'),
+    expect.stringContaining("`quorate docs troubleshoot/doctor the-members-dns-names-are-gone`"),
+  ]);
 });

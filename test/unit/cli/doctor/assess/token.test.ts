@@ -64,3 +64,25 @@ test("doctor names the proxies, and accepts a node that will become one", () => 
   });
   expect(assessToken("", facts, self).findings).toMatchObject([{ code: "token_full" }]);
 });
+
+test.each([
+  ["complete", "2", "`etcdctl member update ID --peer-urls=URL`"],
+  ["incomplete", "3", "`quorate docs discovery/tokens remove-a-registration`"],
+])("a wrong address in a token that is %s is corrected without a new token", (_state, size, step) => {
+  const values = ["a=http://0.0.0.0:1", "b=http://10.0.0.2:1"];
+  const [finding] = assessToken("", { type: "found", size, values }, undefined).findings;
+  expect(finding?.fix).toContain(step);
+  expect(finding?.fix).not.toContain("new token");
+});
+
+test("a member with data and an incomplete token is never told to give up its data", () => {
+  const self = { name: "a", urls: ["http://h:1"], mayReturn: true };
+  const { findings } = assessToken("", { type: "found", size: "3", values: [] }, self, {
+    usedDataDirs: ["/d"],
+  });
+  expect(findings.map(({ code }) => code)).toEqual(["data_dir_old", "token_incomplete"]);
+  for (const { fix } of findings) {
+    expect(fix).toContain("`quorate docs cluster/by-hand replace-a-failed-member`");
+    expect(fix).not.toContain("`mv ");
+  }
+});

@@ -238,7 +238,9 @@ describe("a v2 registration that forbids an earlier registration", () => {
     const { asked, step } = drive(strict("a"), service);
     expect(asked).toEqual(["read", "readUnconfirmed", "register", "watchSelf 11", "read"]);
     expect(step).toMatchObject({ type: "complete", before: false });
-    expect(describeFailure(drive(strict("a"), service).step)).toMatch(/^duplicate_id: .* a new token/);
+    expect(describeFailure(drive(strict("a"), service).step)).toMatch(
+      /^duplicate_id: .* replace this member .* never had a quorum, .* start-over/,
+    );
   });
 
   test("accepts its own registration when the response was lost", () => {
