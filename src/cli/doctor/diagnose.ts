@@ -11,6 +11,7 @@ import { addVerdict } from "./assess/verdict.ts";
 import { chooseTls } from "./choose-tls.ts";
 import { inspectDisk } from "./collect/disk.ts";
 import { queryHealth } from "./collect/health.ts";
+import { findGrpcFailure, withPort } from "./collect/outside.ts";
 import { queryToken } from "./collect/token.ts";
 import {
   type DiagnoseOptions,
@@ -100,7 +101,9 @@ export async function diagnose(
       continue;
     }
     const facts = await queryToken(url, serviceFiles, options.timeoutMs);
-    const found = diagnoseToken(url, facts, undefined, { usedDataDirs });
+    const isWaiting = facts.type === "found" && facts.values.length < Number(facts.size);
+    const grpcFailure = isWaiting ? await findGrpcFailure(withPort(url), serviceProbe) : undefined;
+    const found = diagnoseToken(url, facts, undefined, { usedDataDirs, grpcFailure });
     const examined = needsSecret(found) ? [found.section, WITHOUT_SECRET] : await follow(found);
     sections.push(...addVerdict(examined, found.reported));
   }

@@ -11,6 +11,7 @@ import { error, type Finding, type ReportSection, unchecked, warning } from "../
 import type { FindingCode } from "../finding-code.ts";
 import { isLoopback } from "../hosts.ts";
 import { assessPresentedCertificate } from "./certificate.ts";
+import { describeMissingGrpc } from "./service.ts";
 
 /** Undefined if the request failed or was not sent. */
 type OptionalResponse = Pick<HttpResponse, "status" | "headers" | "body"> | undefined;
@@ -137,12 +138,7 @@ function* assessApi({ url, host, health, about, grpcFailure }: OutsideFacts): Ge
       `the service rejects new tokens${excerpt(fullness)}`,
       "delete tokens, or raise --storage-limit",
     );
-  if (grpcFailure !== undefined)
-    yield (about?.public ? error : warning)(
-      "service_no_grpc",
-      `gRPC does not reach the service, so etcd 3.7 and --discovery-token cannot use it${excerpt(grpcFailure)}`,
-      "let the proxy or load balancer in front of the service pass HTTP/2 and gRPC",
-    );
+  if (grpcFailure !== undefined) yield describeMissingGrpc(about?.public ? error : warning, grpcFailure);
   if (about === undefined)
     yield unchecked(
       "service_about_unknown",

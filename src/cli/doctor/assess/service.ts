@@ -1,4 +1,5 @@
 /** Reports a discovery service that cannot store registrations, or that has rejected some. Pure. */
+import { excerpt } from "#discovery-api/client/http/excerpt.ts";
 import type { StatusRefusal } from "#discovery-api/messages/token-status.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import type { TokenListing } from "./listing.ts";
@@ -61,4 +62,13 @@ export function* assessTokenService(
       "correct that member's settings and restart it; `quorate doctor -- etcd …` on its machine checks them",
     );
   }
+}
+
+/** @param report `error` if the service or the member is known to need gRPC, and `warning` otherwise. */
+export function describeMissingGrpc(report: typeof error, failure: string): Finding {
+  return report(
+    "service_no_grpc",
+    `gRPC does not reach the service, so etcd 3.7 and --discovery-token cannot use it${excerpt(failure)}`,
+    "let the proxy or load balancer in front of the service pass HTTP/2 and gRPC",
+  );
 }

@@ -9,10 +9,10 @@ import {
 } from "#discovery-api/client/registration/rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { assessSize, error, type Finding, type ReportSection, unchecked } from "../finding.ts";
+import { assessSize, error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import { type AdvertisedMember, assessReach, parseListedMembers } from "../hosts.ts";
 import type { ClientRecord } from "./client-records.ts";
-import { assessTokenService, type ServiceFacts } from "./service.ts";
+import { assessTokenService, describeMissingGrpc, type ServiceFacts } from "./service.ts";
 
 export interface DnsTokenFacts {
   readonly type: "dns";
@@ -32,6 +32,8 @@ export interface DnsTokenFacts {
 export type TokenFacts =
   | DnsTokenFacts
   | { readonly type: "unreachable"; readonly reason: string; readonly obstacle?: ServiceObstacle | undefined }
+  /** The member needs gRPC, but only HTTP reaches the service. */
+  | { readonly type: "noGrpc"; readonly reason: string }
   /** The settings do not name a token. */
   | { readonly type: "invalid"; readonly reason: string }
   /** The service does not know the token. */
@@ -104,6 +106,8 @@ export interface TokenUse {
   readonly usedDataDirs?: readonly string[];
   /** True if the examined member runs quorate's proxy when the cluster is full. */
   readonly fallsBackToProxy?: boolean;
+  /** Why members could not use the token with `--discovery-token`. */
+  readonly grpcFailure?: string | undefined;
 }
 
 export const ETCD_37_HINT = "etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token";
@@ -160,6 +164,8 @@ function explainReadFailure(
         `cannot reach the discovery service: ${facts.reason}`,
         "check that the service is running and reachable from this machine; waiting members retry automatically",
       );
+    case "noGrpc":
+      return describeMissingGrpc(error, facts.reason);
     case "invalid":
       return error("token_url", facts.reason, "use the URL that `quorate new` prints");
     case "unknown":
@@ -217,6 +223,7 @@ function assessFound(
     `${seen}${service?.label ? ` (label ${service.label})` : ""}${service?.lifetime ? `; ${service.lifetime}` : ""}`,
     ...(isTrustUnknown === true ? [TRUST_UNKNOWN] : []),
     ...assessUse(use, missing),
+    ...(use.grpcFailure === undefined ? [] : [describeMissingGrpc(warning, use.grpcFailure)]),
     ...(service === undefined ? [] : assessTokenService(service, missing > 0)),
     ...assessRegistrations(values.slice(0, size)),
     ...assessReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),

@@ -36,13 +36,11 @@ export async function probeFromOutside(url: string, probe: ServerProbe): Promise
   const [connection, addresses] = await Promise.all([probe.connect(withPort(url)), resolveHost(host)]);
   const isConnected = connection.type === "connected";
   const fetchPath = async (path: string) => (isConnected ? get(url, path, probe) : undefined);
-  const [health, about, metrics, grpc] = await Promise.all([
+  const [health, about, metrics, grpcFailure] = await Promise.all([
     fetchPath("/health"),
     fetchPath("/about").then((response) => parseAbout(response?.body ?? "")),
     fetchPath("/metrics"),
-    isConnected
-      ? withoutVerification(probe).call(withPort(url), Health.method.check, { service: "" })
-      : undefined,
+    isConnected ? tryGrpc(url, probe) : undefined,
   ]);
   const fetchPlain = async (path: string) =>
     secure && about?.public ? get(`http://${joinHostPort(host, 80)}`, path, probe) : undefined;
@@ -50,8 +48,17 @@ export async function probeFromOutside(url: string, probe: ServerProbe): Promise
     fetchPlain("/.well-known/acme-challenge/doctor"),
     fetchPlain("/health"),
   ]);
-  const grpcFailure = grpc instanceof RpcError ? grpc.message : undefined;
   return { url, host, addresses, connection, health, about, metrics, grpcFailure, challenge, plainHealth };
+}
+
+/** Returns the error text if the server is quorate's service, and HTTP reaches it but gRPC does not. */
+export async function findGrpcFailure(url: string, probe: ServerProbe): Promise<string | undefined> {
+  return (await isService(url, probe)) ? tryGrpc(url, probe) : undefined;
+}
+
+async function tryGrpc(url: string, probe: ServerProbe): Promise<string | undefined> {
+  const result = await withoutVerification(probe).call(withPort(url), Health.method.check, { service: "" });
+  return result instanceof RpcError ? result.message : undefined;
 }
 
 /**

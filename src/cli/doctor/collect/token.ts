@@ -1,4 +1,5 @@
 /** Reads a token from a discovery service without registering. */
+import { ServerProbe } from "#cli/support/server-probe.ts";
 import { createTokenService, type TokenService } from "#discovery-api/client/http/token-service.ts";
 import { extractToken } from "#discovery-api/client/http/token-url.ts";
 import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
@@ -20,7 +21,7 @@ import type { ServiceFacts } from "../assess/service.ts";
 import type { SignedFacts } from "../assess/signed-token.ts";
 import type { ServiceObstacle, TokenFacts } from "../assess/token.ts";
 import { requireExpectedError } from "../node-messages.ts";
-import { withPort } from "./outside.ts";
+import { findGrpcFailure, withPort } from "./outside.ts";
 import { queryDnsToken, queryServiceFacts } from "./service.ts";
 
 /**
@@ -117,10 +118,15 @@ async function classifyRpcFailure(
   const service = code === Code.failedPrecondition ? toHttpService(config, timeoutMs) : undefined;
   const dnsToken = service && (await queryDnsToken(service));
   if (dnsToken !== undefined) return dnsToken;
-  if (code === Code.unimplemented) return { type: "foreign", reason };
-  if (code !== Code.unavailable && code !== Code.deadlineExceeded) return { type: "refused", reason };
   const [url] = listTokenHttpUrls(config);
-  const obstacle = url && (await findTlsObstacle(url, config, timeoutMs));
+  const isUnreachable = code === Code.unavailable || code === Code.deadlineExceeded;
+  const obstacle = isUnreachable ? url && (await findTlsObstacle(url, config, timeoutMs)) : undefined;
+  // A proxy that does not pass gRPC can cause almost any code, depending on its HTTP version and status.
+  const probe = new ServerProbe(openTlsFiles(config), timeoutMs);
+  const grpcFailure =
+    obstacle === undefined ? url && (await findGrpcFailure(withPort(url), probe)) : undefined;
+  if (grpcFailure !== undefined) return { type: "noGrpc", reason: grpcFailure };
+  if (!isUnreachable) return { type: code === Code.unimplemented ? "foreign" : "refused", reason };
   const isProxied =
     Boolean(process.env["HTTPS_PROXY"] || process.env["https_proxy"]) &&
     (await queryV3Service(config, timeoutMs))?.state === "ok";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { Finding } from "#cli/doctor/finding.ts";
 import { requireJoinUrl, toPageUrl } from "#discovery-api/client/signed/join-url.ts";
-import { etcd34, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
+import { etcd34, etcd35, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import {
   etcdctl,
@@ -160,4 +160,38 @@ test("doctor follows a unit with --secret-file from the founding to the first re
     expect([words, listCodes(findings)]).toEqual([words, [code]]);
     expect(JSON.stringify(findings)).not.toContain(secret);
   }
+});
+
+test("each form of doctor names gRPC if nginx only passes HTTP/1 to the service", async (context) => {
+  const [lab, nginx] = openLab(context, findProgram("nginx"));
+  const service = await sharedService(lab);
+  const front = await getFreeUrl();
+  const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+    (name) => `${name}_temp_path ${lab.dir};`,
+  );
+  const folder = createFolderWith({
+    "nginx.conf": `daemon off; master_process off; pid @DIR@/nginx.pid; error_log stderr notice; events {}
+http { access_log off; ${temporary.join(" ")} server { listen ${new URL(front).host}; location / { proxy_pass ${service.url}; } } }`,
+  });
+  await lab
+    .start("nginx", nginx, ["-e", "stderr", "-c", `${folder}/nginx.conf`])
+    .waitForOutput(/using the "epoll"/);
+  const token = new URL(await service.newToken()).pathname.slice(1);
+  const member = {
+    name: "a",
+    dataDir: `${lab.dir}/a`,
+    peerUrl: await getFreeUrl(),
+    clientUrl: await getFreeUrl(),
+  };
+  const findGrpc = async (...args: Parameters<typeof examine>): Promise<Finding | undefined> =>
+    (await examine(...args)).find(({ code }) => code === "service_no_grpc");
+
+  const diagnosis = await findGrpc([front]);
+  expect(diagnosis?.severity).toBe("warning");
+  const command = buildMemberCommand(member, `--discovery-token=${token}`, `--discovery-endpoints=${front}`);
+  expect(await findGrpc([], command)).toEqual({ ...diagnosis, severity: "error" });
+  expect(await findGrpc([`${front}/${token}`])).toEqual(diagnosis);
+  // Members with --discovery need no gRPC, and the service itself serves it.
+  expect(await findGrpc([], buildMemberCommand(member, `--discovery=${front}/${token}`))).toBeUndefined();
+  expect(await findGrpc([`${service.url}/${token}`])).toBeUndefined();
 });
