@@ -174,7 +174,7 @@ export const SERVE_FLAGS = {
     "cluster-ttl": withFormerName(
       "report-ttl",
       duration(
-        "how long a token lasts after its cluster is complete, or after a signed cluster's last report; 0s is unlimited",
+        "how long a token lasts after completion or its last report; 0s is unlimited",
         "0s",
         0,
         LIFETIME_MS_MAX,
@@ -201,11 +201,7 @@ export const SERVE_FLAGS = {
     }),
     "dns-caa": list(
       "CAs that may issue certificates for names in --dns-zone, such as letsencrypt.org; none forbids all, and any allows all",
-      {
-        fallback: ["any"],
-        placeholder: "DOMAIN",
-        each: parseDomain,
-      },
+      { fallback: ["any"], placeholder: "DOMAIN", each: parseDomain },
     ),
     "dns-client-port": integer(
       "client port in SRV records and start commands, unless a token sets one",

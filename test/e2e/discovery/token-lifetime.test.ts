@@ -69,5 +69,5 @@ test("a year later, new proxies start from the URL and clients find the cluster,
   await ourProxy.program.waitForOutput(new RegExp(`${READY.source}|${PROXY_READY.source}`));
   expect(await service.curl(`${etcdProxy.clientUrl}/v2/members`)).toContain("infra2");
   for (const way of [`--endpoints=${ourProxy.clientUrl}`, `--discovery-srv=${domain}`])
-    expect(await etcdctl(way, "get", "--print-value-only", "greeting"), way).toMatch(/^hello$/m);
+    expect(await etcdctl(way, "get", "--print-value-only", "greeting")).toMatch(/^hello$/m);
 });

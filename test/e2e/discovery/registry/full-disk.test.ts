@@ -59,6 +59,6 @@ test.concurrent.for([
   await disk.empty();
   await context.expect.poll(() => Promise.all(["/health", "/new"].map(getStatus))).toEqual([200, 200]);
   await expectNothingLost();
-  if (more[0]?.startsWith("--dns-allow-transfer"))
-    expect(await ask("discovery.internal", "AXFR")).toContain("10.0.1.10");
+  const allowsTransfers = more.some((flag) => flag.startsWith("--dns-allow-transfer"));
+  expect((await ask("discovery.internal", "AXFR")).includes("10.0.1.10")).toBe(allowsTransfers);
 });

@@ -191,9 +191,8 @@ test("--help lists the flags by group, and skips validation", () => {
 });
 
 test("only a public service shares out its storage, but both kinds limit permanent tokens", () => {
-  const read = (...flags: string[]) => readServeOptions(flags, {});
-  expect(read()).toMatchObject({ trustsClients: true, permanentTokensMax: 1000 });
-  expect(read("--public=d.example.com")).toMatchObject({ trustsClients: false, permanentTokensMax: 50 });
+  expect(read([])).toMatchObject({ trustsClients: true, permanentTokensMax: 1000 });
+  expect(read(["--public=d.example.com"])).toMatchObject({ trustsClients: false, permanentTokensMax: 50 });
 });
 
 test("--cluster-ttl is still accepted as --report-ttl, also instead of the default of --public", () => {
