@@ -29,6 +29,7 @@ export function logStartFailure(error: Error, config: NodeConfig, logger: Logger
   logger.fatal({ error }, hasCode(error, "data_dir") ? MSG.dataDirUnusable : MSG.discoveryFailed);
 }
 
+/** A missing token is not among them. Its cluster may be running, and a new token would start an empty one. */
 const TOKEN_ERRORS = new Set<ErrorCode | undefined>([
   "bad_endpoint",
   "cluster_full",
@@ -36,6 +37,5 @@ const TOKEN_ERRORS = new Set<ErrorCode | undefined>([
   "member_removed",
   "refused_by_service",
   "size_bad",
-  "token_unknown",
   "value_malformed",
 ]);

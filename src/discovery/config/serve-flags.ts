@@ -174,7 +174,7 @@ export const SERVE_FLAGS = {
     "cluster-ttl": withFormerName(
       "report-ttl",
       duration(
-        "how long a token lasts after completion or its last report; 0s is unlimited",
+        "minimum lifetime of a token after completion or a report; 0s is unlimited",
         "0s",
         0,
         LIFETIME_MS_MAX,

@@ -53,7 +53,7 @@ function formatUsage(
   { contact, tokenTtlMs, clusterTtlMs, privateMetrics }: HttpServices["options"],
 ): string {
   const afterCompletion =
-    clusterTtlMs === undefined ? "until you delete it" : `for ${formatExactDuration(clusterTtlMs)}`;
+    clusterTtlMs === undefined ? "until you delete it" : `for at least ${formatExactDuration(clusterTtlMs)}`;
   return `quorate ${VERSION}: discovery and bootstrap for etcd clusters
 
 GET /new?size=3     create a token and return its discovery URL

@@ -14,9 +14,9 @@ export const LIFETIME_MS_MAX = 87_600 * 3_600_000;
 export const PERMANENT_DELETION_RISK =
   "members that booted with --discovery-srv can no longer find each other without the DNS names, and clients that use those names fail";
 
-/** The warning before tokens are purged by their age, without a label. */
-export const AGE_PURGE_RISK =
-  "the oldest tokens often belong to production clusters, whose new proxies and DNS clients need them; select tokens by label instead";
+/** The warning before a purge without a label. */
+export const UNLABELLED_PURGE_RISK =
+  "without a label, this can include the tokens of production clusters, whose new proxies and DNS clients need them";
 
 /**
  * Returns the expiry of a token whose cluster has just completed or reported. It never shortens the lifetime, so it does

@@ -43,6 +43,7 @@ test.each([
       "warn: do not reuse discovery token; generate a new one to bootstrap a cluster",
     ],
   ],
+  ["token_unknown", ["warn: failed to start etcd"]],
   ["local_name", ["warn: failed to start etcd"]],
 ] as const)("the start failure %s with a discovery token logs etcd's lines", (code, lines) => {
   expect(logFailure(new RefusedError(code, "x"), TOKEN)).toEqual([...lines, "fatal: discovery failed"]);

@@ -1,7 +1,7 @@
 /** `quorate token networks` shows who uses a service's storage, and `quorate token purge` deletes tokens in bulk. */
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { NETWORK_FILTERS, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
-import { AGE_PURGE_RISK, PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
+import { PERMANENT_DELETION_RISK, UNLABELLED_PURGE_RISK } from "#discovery/rules/lifetime.ts";
 import {
   NETWORKS_MAX,
   type StorageUse,
@@ -104,8 +104,7 @@ report.
       counts,
       rows.length === 0 ? "No token matches" : `${formatEscapedTable([heads, ...rows])}\n\n${summary}`,
     );
-    if (total.tokens > 0 && olderThan !== undefined && label === undefined)
-      printNote(`warning: ${AGE_PURGE_RISK}`);
+    if (total.tokens > 0 && !yes && label === undefined) printNote(`warning: ${UNLABELLED_PURGE_RISK}`);
     if (total.permanent)
       printNote(
         `warning: this includes ${plural(total.permanent, "permanent token")}: ${PERMANENT_DELETION_RISK}`,

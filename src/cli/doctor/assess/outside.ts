@@ -135,8 +135,8 @@ function* assessApi({ url, host, health, about, grpcFailure }: OutsideFacts): Ge
   if (fullness !== undefined)
     yield warning(
       "service_full",
-      `the service rejects new tokens${excerpt(fullness)}`,
-      "delete tokens, or raise --storage-limit",
+      `the service is short of storage${excerpt(fullness.split(";")[0] ?? "")}`,
+      `\`curl -I ${url}/health\` shows how to make room; see \`quorate docs reference/public make-room\``,
     );
   if (grpcFailure !== undefined) yield describeMissingGrpc(about?.public ? error : warning, grpcFailure);
   if (about === undefined)

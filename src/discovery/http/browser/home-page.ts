@@ -259,7 +259,8 @@ function renderAboutSection(options: ServeOptions): Markup {
   const { contact, tokenTtlMs, clusterTtlMs, allowCustomTokens, dnsAllowedDomains, listenDns } = options;
   const lifetime = formatExactDuration(tokenTtlMs);
   const clusterTtl = clusterTtlMs === undefined ? undefined : formatExactDuration(clusterTtlMs);
-  const afterCompletion = clusterTtl === undefined ? "until somebody deletes it" : `for ${clusterTtl}`;
+  const afterCompletion =
+    clusterTtl === undefined ? "until somebody deletes it" : `for at least ${clusterTtl}`;
   const renewal = clusterTtl === undefined ? "" : " Each report of a signed cluster starts that time again.";
   return html`<section aria-labelledby="about">
 <h2 id="about">About this service</h2>

@@ -2,7 +2,7 @@
 
 import { html } from "hono/html";
 import { NETWORK_FILTERS, PURGE_FILTERS, withoutDefault } from "#discovery/rules/admin-parameters.ts";
-import { AGE_PURGE_RISK, PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
+import { PERMANENT_DELETION_RISK, UNLABELLED_PURGE_RISK } from "#discovery/rules/lifetime.ts";
 import type { PurgeQuery } from "#discovery/rules/purge.ts";
 import type { Caller } from "#discovery/rules/requests.ts";
 import {
@@ -145,7 +145,7 @@ function renderPreview(query: PurgeQuery, counts: readonly PurgeCount[], path: s
   const main = html`<h1>${title}</h1><p class="hint">${describeFilters(query)}</p>
 ${total.protected === 0 ? "" : banner("neutral", `${plural(total.protected, "protected token")} will be kept`, kept)}
 ${query.includesProtected ? banner("warning", "Protected tokens are included", html`Members that are still waiting will fail to start.`) : ""}
-${total.tokens > 0 && query.olderThanMs && query.label === undefined ? banner("warning", "Old tokens may still be in use", formatMessageHtml(AGE_PURGE_RISK)) : ""}
+${total.tokens > 0 && query.label === undefined ? banner("warning", "These tokens may still be in use", formatMessageHtml(UNLABELLED_PURGE_RISK)) : ""}
 ${total.permanent ? banner("warning", `This includes ${plural(total.permanent, "permanent token")}`, formatMessageHtml(PERMANENT_DELETION_RISK)) : ""}
 ${isEmpty ? "" : html`<p>This frees ${formatBinarySize(total.bytes)} in ${plural(counts.length, "network")}. The discovery URLs and DNS records stop working. You cannot undo this.</p>${renderTable(["Network", "Tokens", "Storage"], rows)}`}
 ${total.tombstones === 0 ? "" : html`<p class="more">A tombstone is the record of a token that has expired or was deleted.</p>`}

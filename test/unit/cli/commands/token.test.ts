@@ -130,7 +130,8 @@ test("token purge keeps a token that was created with a key, unless --include-pr
   const { token } = await discovery.create({ size: 1, caller: { from: "192.0.2.1", keyName: "team" } });
   clock.now += 3_600_000;
   expect((await runToken("purge", "--older-than=1h", "--yes")).stderr).toContain("keeps 1 protected token");
-  await runToken("purge", "--older-than=1h", "--include-protected");
+  const preview = await runToken("purge", "--older-than=1h", "--include-protected");
+  expect(preview.stderr).toContain("without a label, this can include the tokens of production clusters");
   expect((await discovery.tokens.find(token)).type).toBe("live");
   await runToken("purge", "--older-than=1h", "--include-protected", "--yes");
   expect((await discovery.tokens.find(token)).type).not.toBe("live");

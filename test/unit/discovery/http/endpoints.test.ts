@@ -194,10 +194,10 @@ test("the home page names the operator, the lifetimes and the stored addresses",
   });
   const page = await (await app.request("/", { headers: { Accept: "text/html" } })).text();
   expect(page).toContain('<a href="mailto:ops@example.com">');
-  expect(page).toContain("A token may wait 90 minutes for its members, and then lasts for 1 day.");
+  expect(page).toContain("A token may wait 90 minutes for its members, and then lasts for at least 1 day.");
   expect(page).toContain("IP address for 90 minutes");
   expect(await (await app.request("/")).text()).toMatch(
-    /wait 90 minutes .* for 1 day[^]*member=NAME=URL[^]*\nOperator: ops@example\.com\n$/,
+    /wait 90 minutes .* for at least 1 day[^]*member=NAME=URL[^]*\nOperator: ops@example\.com\n$/,
   );
 });
 

@@ -7,7 +7,16 @@ import { StorageLimit, type StorageOptions } from "#discovery/service/storage-li
 import { getErrorCode } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { HOUR_MS, NOW, newCluster, newCompleteCluster, request, withRegistrations } from "../support/make.ts";
+import {
+  HOUR_MS,
+  listMembers,
+  NOW,
+  newCluster,
+  newCompleteCluster,
+  newDnsCluster,
+  request,
+  withRegistrations,
+} from "../support/make.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -32,7 +41,12 @@ function open(options: StorageOptions = {}, history?: History) {
   };
   const limit = new StorageLimit(usage, options, () => clock.now);
   /** Returns "ok", or the code of the rejection. */
-  const charge = (before?: TokenCluster, after = CLUSTER, isEssential = false, from = FROM): string => {
+  const charge = (
+    before?: TokenCluster,
+    after: TokenCluster = CLUSTER,
+    isEssential = false,
+    from = FROM,
+  ): string => {
     const reservation = limit.createReservation(from);
     try {
       reservation.charge(before, after, isEssential);
@@ -210,8 +224,16 @@ test("a private service warns a CI of a thousand clusters a day months before it
   }
   expect(warnedDays).toBeGreaterThan(50);
   for (const text of [logged[0], limit.state.warning, limit.state.problem])
-    expect(text).toContain("`quorate token purge --label LABEL`");
+    expect(text).toMatch(/should compact .* not enough, .*`quorate token purge --label LABEL`/);
   expect([limit.state.protectedLimit, limit.state.permanentLimit]).toEqual([Infinity, Infinity]);
+});
+
+test("a full private registry still lets a DNS token add a member", () => {
+  const { charge, hold, measure } = open({ trustsClients: true });
+  hold(OTHER, { baseBytes: 960 * MIB });
+  measure(0.5);
+  const [before, after] = [newDnsCluster(listMembers(1)), newDnsCluster(listMembers(1, 2))];
+  expect([charge(), charge(before, after, true)]).toEqual(["storage_full", "ok"]);
 });
 
 test.for([undefined, 100 * MIB])(
