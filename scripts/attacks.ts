@@ -1,6 +1,7 @@
 /** `npm run attacks`: runs the attacks of test/rigs/attacks and prints their effect on an ordinary client. */
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, text } from "#lib/flags/flags.ts";
+import { AMPLIFICATION_NAMES, findAmplification } from "#test/rigs/attacks/amplification/run.ts";
 import { ATTACKS } from "#test/rigs/attacks/catalog.ts";
 import { judgeRow, type Verdict } from "#test/rigs/attacks/judge-row.ts";
 import { ATTACK_NAMES, type Row, Rows } from "#test/rigs/attacks/rows.ts";
@@ -49,14 +50,26 @@ const SCRIPT = {
   note: 'A pattern is a regular expression that selects attacks by name, such as "^node grpc KV" or metrics.',
 };
 
+const ALL_NAMES = [...ATTACK_NAMES, ...AMPLIFICATION_NAMES];
+
 await runScript(SCRIPT, async ({ seconds, nodes, checkout, list }, patterns) => {
-  const selected = new Set(patterns.length === 0 ? ATTACK_NAMES : patterns.flatMap(findAttackNames));
-  const names = ATTACK_NAMES.filter((name) => selected.has(name));
+  const selected = new Set(patterns.length === 0 ? ALL_NAMES : patterns.flatMap(findAttackNames));
   if (list) {
-    console.log(names.join("\n"));
+    console.log(ALL_NAMES.filter((name) => selected.has(name)).join("\n"));
     return 0;
   }
+  const names = ATTACK_NAMES.filter((name) => selected.has(name));
+  const areRowsOk = names.length === 0 || (await runRows(names, seconds, nodes, checkout));
+  return (await findAmplification(selected, checkout || undefined)) && areRowsOk ? 0 : 1;
+});
 
+/** Returns whether all rows are ok. */
+async function runRows(
+  names: readonly string[],
+  seconds: number,
+  nodes: number,
+  checkout: string,
+): Promise<boolean> {
   printRow(COLUMNS);
   printRow(COLUMNS.map(() => "---"));
   const passed: Verdict[] = [];
@@ -72,12 +85,12 @@ await runScript(SCRIPT, async ({ seconds, nodes, checkout, list }, patterns) => 
   });
   const delayed = passed.filter(({ delays }) => delays.length > 0);
   console.log(`\n${passed.length} of ${names.length} rows are ok, ${delayed.length} of them with a delay.`);
-  return passed.length === names.length ? 0 : 1;
-});
+  return passed.length === names.length;
+}
 
 function findAttackNames(pattern: string): string[] {
-  if (ATTACK_NAMES.includes(pattern)) return [pattern];
-  const names = ATTACK_NAMES.filter((name) => new RegExp(pattern).test(name));
+  if (ALL_NAMES.includes(pattern)) return [pattern];
+  const names = ALL_NAMES.filter((name) => new RegExp(pattern).test(name));
   if (names.length === 0) throw new UsageError(`no attack matches ${pattern}; --list prints their names`);
   return names;
 }

@@ -107,7 +107,7 @@ const SETTINGS = {
 
 type Fields<P extends Purpose> = Omit<MessageByPurpose<P>, "purpose">;
 
-const FIELDS = {
+export const MESSAGE_FIELDS = {
   descriptor: defineObject<Fields<"descriptor">>({ ...SETTINGS, foundUntil: TIME }),
   registration: defineObject<Fields<"registration">>({
     ...SIGNED,
@@ -142,13 +142,13 @@ const FIELDS = {
   }),
 } satisfies Record<Purpose, unknown>;
 
-const PURPOSE = v.object({ purpose: defineChoice(Object.keys(FIELDS) as Purpose[]) });
+const PURPOSE = v.object({ purpose: defineChoice(Object.keys(MESSAGE_FIELDS) as Purpose[]) });
 
 /** Parses the JSON of a signed message. It does not check the signature. @throws RefusedError value_malformed */
 export function parseMessage(message: string): SignedMessage {
   const json = parseJsonObject(message) ?? throwMalformed("text", message, "a JSON object");
   const { purpose } = parseFields(PURPOSE, json);
-  return { purpose, ...parseFields<object>(FIELDS[purpose], json) } as SignedMessage;
+  return { purpose, ...parseFields<object>(MESSAGE_FIELDS[purpose], json) } as SignedMessage;
 }
 
 /** Makes any text acceptable as a reason in a report or an announcement. */

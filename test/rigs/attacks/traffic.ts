@@ -22,8 +22,9 @@ let network = 0;
 /**
  * Returns the attacker's address. It is in a different /24 from the ordinary client's, because DNS rate limits apply to
  * networks.
+ * @param index Selects one of the attacker's networks, if it has several.
  */
-export const getAttackerAddress = (): string => `127.${network}.1.2`;
+export const getAttackerAddress = (index = 0): string => `127.${network}.${1 + index}.2`;
 
 export function onStop(stop: () => unknown): void {
   stoppers.push(stop);

@@ -14,6 +14,8 @@ import { createResponseReader } from "./response-reader.ts";
 
 export interface Intensity {
   readonly connections: number;
+  /** The connections come from this many networks. The default is one. */
+  readonly networks?: number;
   /** The most unanswered requests on one connection. */
   readonly depth: number;
   /** The most requests in total. */
@@ -100,14 +102,22 @@ function classifyStatus(
 /** Sends as many requests as `take` allows. */
 type Sender = (take: (most: number) => Uint8Array[]) => void;
 
-function createUdpSender(_: Flood, { dnsPort }: Victim, onStatus: Listener["onStatus"]): Sender {
-  const socket = createSocket("udp4", (reply) => onStatus(reply.readUInt8(3) & 0xf)).bind(
-    0,
-    getAttackerAddress(),
+function createUdpSender(
+  _: Flood,
+  { dnsPort }: Victim,
+  onStatus: Listener["onStatus"],
+  { networks = 1 }: Intensity,
+): Sender {
+  const sockets = Array.from({ length: networks }, (_socket, at) =>
+    createSocket("udp4", (reply) => onStatus(reply.readUInt8(3) & 0xf)).bind(0, getAttackerAddress(at)),
   );
-  onStop(() => socket.close());
+  onStop(() => {
+    for (const socket of sockets) socket.close();
+  });
+  let sent = 0;
   return (take) => {
-    for (const query of take(Number.POSITIVE_INFINITY)) socket.send(query, dnsPort, HOST);
+    for (const query of take(Number.POSITIVE_INFINITY))
+      sockets[sent++ % networks]?.send(query, dnsPort, HOST);
   };
 }
 
@@ -119,9 +129,11 @@ function createTcpSender(
 ): Sender {
   // HTTP and DNS responses cannot overtake an open-ended one.
   const depth = flood.isOpenEnded === true && flood.protocol !== "grpc" ? 1 : intensity.depth;
+  let opened = 0;
   const open = (): Channel => {
+    const from = getAttackerAddress(opened++ % (intensity.networks ?? 1));
     const channel: Channel = {
-      ...connectTo(flood, victim, {
+      ...connectTo(flood, victim, from, {
         onStatus(status) {
           channel.answeredAt ||= performance.now();
           if (!channel.socket.destroyed) onStatus(status);
@@ -161,9 +173,14 @@ function createTcpSender(
   };
 }
 
-function connectTo(flood: Flood, victim: Victim, listener: Listener): Pick<Channel, "socket" | "send"> {
+function connectTo(
+  flood: Flood,
+  victim: Victim,
+  localAddress: string,
+  listener: Listener,
+): Pick<Channel, "socket" | "send"> {
   const port = victim[flood.port ?? (flood.protocol === "tcp" ? "dnsPort" : "port")];
-  const address = { host: HOST, port, localAddress: getAttackerAddress(), noDelay: true };
+  const address = { host: HOST, port, localAddress, noDelay: true };
   const ALPNProtocols = [flood.protocol === "grpc" ? "h2" : "http/1.1"];
   const dial = (options: TcpNetConnectOpts): Socket =>
     flood.port === "tlsPort"

@@ -4,15 +4,17 @@ import { encode, streamEncode } from "dns-packet";
 import { RCODE, TYPE } from "#discovery/dns/protocol.ts";
 import { startSession } from "#discovery/http/console/sign-in.ts";
 import { PAGE_TOKENS_MAX } from "#discovery-api/messages/admin-api.ts";
-import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import type { Announcement } from "#discovery-api/signed/messages.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import { Health } from "#etcd-api/proto/gen/health_pb.ts";
 import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { Code } from "#etcd-api/proto/rpc-error.ts";
 import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { getAssetName } from "#net/web/assets.ts";
+import { FORM } from "#test/support/lab/rig/http.ts";
 import type { Facts, Victim } from "../attack.ts";
-import { encodeWatch, toMembersRange } from "../requests.ts";
+import { buildHttpRequest, encodeWatch, toMembersRange } from "../requests.ts";
 import { createLargeToken, createToken, fetchDomain } from "../service-attacks.ts";
 import { sendOk } from "../traffic.ts";
 import { buildHttpFloods, EVENTS, type Flood, type Floods, type HttpTable, PAGE } from "./flood.ts";
@@ -25,6 +27,31 @@ const SESSION = {
 const TOKENS = 300;
 const NO_TOKEN = "0".repeat(32);
 const LISTED = [1, 2, 3].map((at) => `member=m${at}=http://m${at}.test:2380`).join("&");
+
+/** The first founder of the token `waiting`. */
+export const FOUNDER = { id: "f1", value: "first=http://first.test:2380" };
+
+let announcedAt = 0;
+
+/** Returns an announcement of the same machine that is newer than the last one, so that the service stores it. */
+export function buildAnnouncement(): Unsigned<Announcement> {
+  announcedAt = Math.max(announcedAt + 1, Date.now() + 1);
+  const machine = { name: "flood", peerUrls: ["http://flood.test:2380"] };
+  return { purpose: "announcement", time: announcedAt, ...machine, kind: "no-quorum", reason: "" };
+}
+
+const keys = new Map<string, TokenKey>();
+
+const ANNOUNCEMENTS: Flood = {
+  target: "filled-service",
+  protocol: "http",
+  route: "POST /{signed}?signed",
+  request({ facts: { signed, secret = "" } }) {
+    const key = keys.get(secret) ?? new TokenKey(secret);
+    keys.set(secret, key);
+    return buildHttpRequest(`POST /${signed}?signed`, JSON.stringify(key.sign(buildAnnouncement())), {});
+  },
+};
 
 const ROUTES: HttpTable = [
   ["GET /new?size=3"],
@@ -98,6 +125,8 @@ const ROUTES: HttpTable = [
   ["DELETE /v2/keys/none/{n}", { rejection: 404 }],
   ["GET /{signed}?signed"],
   ["POST /{signed}?signed", { body: "{descriptor}", headers: { "Content-Type": "application/json" } }],
+  [`PUT /{waiting}/${FOUNDER.id}`, { body: `value=${FOUNDER.value}` }],
+  [`GET /{waiting}/${FOUNDER.id}?wait=true&waitIndex={founderIndex}`],
   // A token has room for a limited number of members.
   ["PUT /{forHttp}/{n}", { body: "value=m{n}=http://m{n}.test:2380", rejection: 403 }],
   ["PUT /v2/keys/flood/{n}/_config/size", { body: "value=3" }],
@@ -141,6 +170,7 @@ const QUESTION_TYPES = Object.keys(TYPE).filter((type) => type !== "OPT");
 
 const UNLIMITED: Floods = {
   ...buildHttpFloods("filled-service", "service http", ROUTES),
+  "service http POST /{signed}?signed (announcements)": ANNOUNCEMENTS,
   ...Object.fromEntries(
     Object.entries(CALLS).map(([route, call]): [string, Flood] => [
       `service grpc ${route.slice(route.lastIndexOf(".") + 1)}`,
@@ -218,7 +248,13 @@ export async function fillService({ port }: Victim, maxSize: number): Promise<Fa
   );
   await sendOk({ port, method: "POST", path: `/${key.token}?signed` }, descriptor);
   const domain = await fetchDomain(port, token);
+  const waiting = await createToken(port, 3);
+  const registration = { port, method: "PUT", path: `/${waiting}/${FOUNDER.id}`, headers: FORM };
+  const founder = await sendOk(registration, `value=${FOUNDER.value}`);
   return {
+    waiting,
+    founderIndex: /"createdIndex":(\d+)/.exec(founder)?.[1] ?? "",
+    secret: key.reveal(),
     token,
     domain,
     zone: domain.slice(domain.indexOf(".") + 1),
