@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import {
+  CHARGE_MS_MAX,
   getAddressLane,
   getLane,
   Lane,
@@ -179,7 +180,15 @@ test("a client that keeps reconnecting does not starve another connection of its
   expect(log.indexOf("old")).toBeLessThan(50);
 });
 
-test("one pause of the process does not put a network far behind 50 busy ones", async () => {
+test("a turn is charged what it cost, however many networks are waiting", async () => {
+  const usedBefore = schedulerStats.usedMs;
+  for (let n = 0; n < 50; n++) new Lane(newAddress()).runLater(() => void (now += 20));
+  while (schedulerStats.waiting > 0) await nextTurn();
+  await nextTurn();
+  expect(schedulerStats.usedMs - usedBefore).toBeCloseTo(50 * 20);
+});
+
+test("a long pause of the process is only charged in part, so its network does not wait behind all others", async () => {
   const log: string[] = [];
   const enqueue = (lane: Lane, name: string, ms: number): void =>
     lane.runLater(() => {
@@ -187,14 +196,14 @@ test("one pause of the process does not put a network far behind 50 busy ones", 
       log.push(name);
     });
   const paused = new Lane(newAddress());
-  enqueue(paused, "paused", 80);
+  enqueue(paused, "paused", 5000);
   enqueue(paused, "next", 0);
   for (let n = 0; n < 50; n++) {
     const lane = new Lane(newAddress());
-    for (let piece = 0; piece < 40; piece++) enqueue(lane, "busy", 1);
+    for (let piece = 0; piece < 200; piece++) enqueue(lane, "busy", 1);
   }
   await idle();
-  expect(log.indexOf("next")).toBeLessThan(300);
+  expect(log.indexOf("next")).toBeLessThan(50 * CHARGE_MS_MAX);
 });
 
 test("work outside the lanes runs between the turns of a backlog", async () => {
