@@ -82,12 +82,15 @@ export interface ReportedMember {
   /** Empty for a member that was added and has not started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** Empty until the member has started. */
+  /** Empty until the member has started. A report only has the first `REPORTED_URLS_MAX`. */
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
   /** The port of the member's agent, on the hosts of its peer URLs. Absent until that agent has answered. */
   readonly agentPort?: number | undefined;
 }
+
+/** A public service accepts this many peer URLs for a member, and as many client URLs. */
+export const REPORTED_URLS_MAX = 4;
 
 export const MEMBER_STATES = ["up", "no-leader", "unreachable"] as const;
 

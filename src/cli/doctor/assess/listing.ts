@@ -1,6 +1,7 @@
 /** Compares the members that a token lists with its running cluster. Pure. */
 
 import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/members.ts";
+import { REPORTED_URLS_MAX } from "#discovery-api/signed/messages.ts";
 import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { plural } from "#lib/plural.ts";
@@ -74,7 +75,10 @@ function* listDifferences(
     const isAlias = old.id === undefined && old.peerUrls.some((url) => answering.has(url));
     if (!isAlias && formatTcpUrls(member.peerUrls) !== formatTcpUrls(old.peerUrls))
       yield `${label} has moved from ${formatTcpUrls(old.peerUrls)} to ${formatTcpUrls(member.peerUrls)}`;
-    if (old.clientUrls !== undefined && formatTcpUrls(member.clientUrls) !== formatTcpUrls(old.clientUrls))
+    if (
+      old.clientUrls !== undefined &&
+      formatReportedUrls(member.clientUrls) !== formatReportedUrls(old.clientUrls)
+    )
       yield `${label} now serves clients at ${formatTcpUrls(member.clientUrls)}`;
     if (member.isLearner !== (old.isLearner ?? false))
       yield `${label} is now a ${member.isLearner ? "learner" : "voting member"}`;
@@ -82,6 +86,9 @@ function* listDifferences(
   for (const member of added)
     yield `${member.isLearner ? "learner " : ""}${formatMemberLabel(withHexId(member))} was added`;
 }
+
+const formatReportedUrls = (clientUrls: readonly string[]): string =>
+  formatTcpUrls(clientUrls.filter((url) => url.startsWith("http")).slice(0, REPORTED_URLS_MAX));
 
 /** Formats URLs for comparison. Unix sockets are left out, because reports do not list them. */
 const formatTcpUrls = (urls: readonly string[]): string =>

@@ -2,6 +2,7 @@
 import {
   hasSameMembers,
   isNewerReport,
+  REPORTED_URLS_MAX,
   type Report,
   type ReportedAlarm,
   type ReportedMember,
@@ -67,10 +68,14 @@ export function buildNextReport(
     clusterId,
     generation,
     sequence,
-    members: members.map((member) => keepAgentPort(member, last)),
+    members: members.map(limitClientUrls).map((member) => keepAgentPort(member, last)),
     health: last?.clusterId === clusterId ? last.health : undefined,
     lastBackup,
   };
+}
+
+function limitClientUrls(member: ReportedMember): ReportedMember {
+  return { ...member, clientUrls: member.clientUrls.slice(0, REPORTED_URLS_MAX) };
 }
 
 /** etcd's member list has no agent ports, so each member keeps the one in the last report. */

@@ -17,6 +17,7 @@ import { assessTokenHealth, getPhase } from "#discovery/rules/phase.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
+import { buildNextReport } from "#discovery-api/client/signed/next-report.ts";
 import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";
 import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
 import { parseMessage } from "#discovery-api/signed/parse-message.ts";
@@ -27,6 +28,7 @@ import {
   announcement,
   DAY_MS,
   descriptor,
+  health,
   member,
   registration,
   report,
@@ -256,4 +258,61 @@ test("only a founder that has reached a majority completes the token", () => {
   expect(token.cluster.members).toHaveLength(2);
   token.send({ ...registration(NOW, 3), reached: 1 });
   expect(token.cluster.members).toHaveLength(3);
+});
+
+const listUrls = (count: number): string[] =>
+  Array.from({ length: count }, (_, at) => `http://10.0.1.${at}:2380`);
+const listAlarms = (count: number) =>
+  Array.from({ length: count }, () => ({ member: "a1", type: "NOSPACE" }));
+const PUBLIC = { isPublic: true, maxSize: 9 };
+
+test.for([
+  ["peer URLs", 4, (n: number) => ({ members: [member(1, { peerUrls: listUrls(n) })] })],
+  ["client URLs", 4, (n: number) => ({ members: [member(1, { clientUrls: listUrls(n) })] })],
+  ["alarms", 22, (n: number) => ({ health: health(NOW, { alarms: listAlarms(n) }) })],
+  ["characters", 5, (n: number) => ({ unknownField: "x".repeat(1100 * n) })],
+] as const)(
+  "a public service limits a report's %s, but not below what the token already has",
+  ([, limit, build]) => {
+    const send = (sequence: number, count: number) => ({ ...report(NOW, sequence), ...build(count) });
+    const fresh = new SignedToken(PUBLIC);
+    expect(fresh.reject(send(1, limit + 1))).toBe("value_malformed");
+    fresh.send(send(1, limit));
+
+    const older = new SignedToken();
+    older.send(send(1, limit + 2));
+    older.rules = rules(PUBLIC);
+    older.send(send(2, limit + 2));
+    expect(older.reject(send(3, limit + 3))).toBe("value_malformed");
+  },
+);
+
+test("a public service limits the URLs of a founder and of an announcement", () => {
+  const token = new SignedToken(PUBLIC);
+  token.send(descriptor(NOW));
+  for (const message of [registration(NOW, 1), announcement(NOW, 1)]) {
+    expect(token.reject({ ...message, peerUrls: listUrls(5) })).toBe("value_malformed");
+    token.send({ ...message, peerUrls: listUrls(4) });
+  }
+});
+
+test("a public service accepts the report of a member with many client URLs, which only lists the first four", () => {
+  const members = [member(1, { clientUrls: listUrls(6) })];
+  const token = new SignedToken(PUBLIC);
+  token.send({ ...buildNextReport({ clusterId: "c1", members }, undefined, undefined), time: NOW });
+  expect(listCurrentMembers(token.cluster)[0]?.clientUrls).toEqual(listUrls(4));
+});
+
+test("a public service accepts an honest cluster of nine with long names, while it replaces two members", () => {
+  const toUrls = (n: number, port: number): string[] =>
+    ["a", "b"].map((network) => `https://${network}${n}.${"long-name.".repeat(20)}example.com:${port}`);
+  const members = Array.from({ length: 11 }, (_, n) =>
+    member(n, { name: "n".repeat(60) + n, peerUrls: toUrls(n, 2380), clientUrls: toUrls(n, 2379) }),
+  );
+  const checked = members.map(({ id }) => ({ id, state: "unreachable", error: "e".repeat(300) }) as const);
+  const token = new SignedToken(PUBLIC);
+  token.send(
+    report(NOW, 1, { size: 9, members, health: health(NOW, { members: checked, alarms: listAlarms(22) }) }),
+  );
+  expect(listCurrentMembers(token.cluster)).toHaveLength(11);
 });

@@ -573,3 +573,18 @@ describe("mixing v2 and v3 discovery", () => {
     );
   });
 });
+
+test("a public service takes four peer URLs for a member, or as many as the first founder has", () => {
+  const withUrls = (n: number, count: number) =>
+    request(n, {
+      value: Array.from({ length: count }, (_, at) => `m${n}=http://10.0.${at}.${n}:2380`).join(),
+    });
+  const registerInPublic = (cluster: OpenCluster, next: RegisterRequest) =>
+    registerMember(rules({ isPublic: true }), cluster, next, { now: NOW, nextIndex: getNextIndex(cluster) });
+  expect(registerInPublic(newCluster(3), withUrls(1, 4)).created).toBe(true);
+  expect(catchRejection(() => registerInPublic(newCluster(3), withUrls(1, 5))).message).toContain(
+    "has 5 peer URLs",
+  );
+  const begun = register(newCluster(3), withUrls(1, 6)).cluster;
+  expect(registerInPublic(begun, withUrls(2, 6)).created).toBe(true);
+});

@@ -7,7 +7,7 @@ import type { LiveTokens, TokenLookup } from "#discovery/service/live-tokens.ts"
 import { LongPolls, type WaitRequest } from "#discovery/service/long-polls.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { HOUR_MS, NOW, newCluster, request, TOKEN, withRegistrations } from "../support/make.ts";
+import { HOUR_MS, NOW, newCluster, request, rules, TOKEN, withRegistrations } from "../support/make.ts";
 
 /** The token was created at index 2, and its first member gets index 3. */
 const EMPTY = newCluster(3);
@@ -19,7 +19,7 @@ async function openPoll(changes: Partial<WaitRequest> = {}) {
     find: vi.fn<LiveTokens["find"]>().mockResolvedValue({ type: "live", cluster: EMPTY, index: 2 }),
     onChange: vi.fn<(listener: ChangeListener, sync: SyncListeners) => void>(),
   };
-  const polls = new LongPolls(tokens as unknown as LiveTokens, silentLogger);
+  const polls = new LongPolls(tokens as unknown as LiveTokens, silentLogger, rules());
   onTestFinished(() => polls.close());
   const signal = new AbortController().signal;
   const wait = () =>

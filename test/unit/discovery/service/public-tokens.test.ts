@@ -24,6 +24,10 @@ const caller = { from: "192.0.2.1" };
 const count = (length: number, first = 1): number[] => Array.from({ length }, (_, at) => first + at);
 const getOutcome = (work: Promise<unknown>) => work.then(() => "ok", getErrorCode);
 
+/** Four URLs, with a name whose characters take three bytes each. */
+const buildHugeValue = (n: number): string =>
+  buildLongValue(n).split(",").slice(0, 4).join().replaceAll("'", "€");
+
 async function open(isPublic = true, folder = createTemporaryFolder()) {
   const registry = await openTestRegistry(folder);
   const publicHost = isPublic ? "discovery.example.com" : undefined;
@@ -33,8 +37,9 @@ async function open(isPublic = true, folder = createTemporaryFolder()) {
     discovery,
     folder,
     create: async (size: number) => (await discovery.create({ size, caller })).token,
+    // Each member has a network of its own, because one network would reach its write quota first.
     join: (token: Token, n: number, value = request(n).value) =>
-      getOutcome(discovery.register(request(n, { token, value }))),
+      getOutcome(discovery.register(request(n, { token, value, from: `10.0.${n}.1` }))),
     measure: async (token: Token) =>
       estimateStoredBytes(requireLive((await registry.read(token, "current")).state)),
   };
@@ -51,15 +56,16 @@ test("proxies cannot take a public token beyond its size, and its founder can st
 
 test("deletions, rejections and huge members leave room for a public token's other founders", async () => {
   const { discovery, create, join, measure } = await open();
-  const token = await create(9);
+  const token = await create(15);
   const churn = await Promise.all(
     count(100).flatMap(() => [join(token, 99), getOutcome(discovery.deleteMember(token, getNodeId(99)))]),
   );
   expect(churn).toContain("too_many_members");
   await Promise.all(count(10).map((n) => join(token, n, `${n}=${"€".repeat(900)}`)));
-  const huge = await Promise.all(count(5, 50).map((n) => join(token, n, buildLongValue(n))));
-  expect(huge).toEqual(["ok", "ok", "ok", "too_many_members", "too_many_members"]);
-  for (const n of count(5)) expect(await join(token, n)).toBe("ok");
+  const huge = await Promise.all(count(10, 50).map((n) => join(token, n, buildHugeValue(n))));
+  const accepted = huge.indexOf("too_many_members");
+  expect(accepted).toBeGreaterThan(2);
+  for (const n of count(14 - accepted)) expect(await join(token, n)).toBe("ok");
   expect(await measure(token)).toBeLessThanOrEqual(PUBLIC_TOKEN_BYTES_MAX);
 });
 

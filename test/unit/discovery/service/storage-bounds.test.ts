@@ -285,3 +285,15 @@ test("the list of networks has the largest ones and those with the most rejectio
   usage.isCounting = true;
   expect(limit.describe(4).counting).toBe(true);
 });
+
+test("with SQLite, a public service limits a network's rewrites for a minute, and still takes its founders", () => {
+  const large = { ...FOUNDED, settings: { label: "x".repeat(60 * KIB) } };
+  const countAccepted = (charge: ReturnType<typeof open>["charge"]): number =>
+    Array.from({ length: 100 }, () => charge(large, large)).filter((outcome) => outcome === "ok").length;
+  const { charge, clock } = open({ publicHost: "example.com" });
+  expect(countAccepted(charge)).toBe(34);
+  expect([charge(CLUSTER, FOUNDED, true), charge(undefined, CLUSTER, false, OTHER)]).toEqual(["ok", "ok"]);
+  clock.now += 60_000;
+  expect(countAccepted(charge)).toBeGreaterThan(20);
+  expect(countAccepted(open({ trustsClients: true }).charge)).toBe(100);
+});

@@ -2,21 +2,29 @@ import { expect, test, vi } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { TokenWaiters } from "#discovery/service/token-waiters.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { rules } from "../support/make.ts";
 
-function open() {
+function open(isPublic = false) {
   const evicted: number[] = [];
-  const waiters: TokenWaiters<{ token: Token; n: number }> = new TokenWaiters((waiter) => {
-    evicted.push(waiter.n);
-    waiters.delete(waiter);
-  }, silentLogger);
+  const waiters: TokenWaiters<{ token: Token; n: number }> = new TokenWaiters(
+    (waiter) => {
+      evicted.push(waiter.n);
+      waiters.delete(waiter);
+    },
+    silentLogger,
+    rules({ isPublic }),
+  );
   return { waiters, evicted };
 }
 
-test("beyond 2000 waiters on one token, its oldest is evicted", () => {
-  const { waiters, evicted } = open();
+test.for([
+  [2000, false],
+  [256, true],
+] as const)("beyond %i waiters on one token, its oldest is evicted (public: %s)", ([limit, isPublic]) => {
+  const { waiters, evicted } = open(isPublic);
   waiters.add({ token: "other" as Token, n: -1 });
-  for (let n = 0; n <= 2000; n++) waiters.add({ token: "a" as Token, n });
-  expect([evicted, waiters.size]).toEqual([[0], 2001]);
+  for (let n = 0; n <= limit; n++) waiters.add({ token: "a" as Token, n });
+  expect([evicted, waiters.size]).toEqual([[0], limit + 1]);
 });
 
 test("the log names the client whose waiter causes an eviction", () => {
