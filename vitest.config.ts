@@ -23,7 +23,7 @@ const BOTH_STORES = [
   "test/unit/discovery/registry/registry.*",
   "test/unit/discovery/rules/refused-registrations.*",
   "test/unit/fuzz/*.test.ts",
-  "test/e2e/discovery/{conformance,dns-cluster,lost-registry,token-bootstrap,token-lifetime,token-restart,v3}.*",
+  "test/e2e/discovery/{conformance,crowds,dns-cluster,lost-registry,token-bootstrap,token-lifetime,token-restart,v3}.*",
   "test/e2e/discovery/dns/secondaries.*",
 ];
 
