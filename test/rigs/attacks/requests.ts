@@ -77,9 +77,12 @@ export function buildSrvQuery(domain: string, id: number): Buffer {
 
 export const LONG_DOMAIN = `${`${"d".repeat(56)}.`.repeat(4)}test`;
 
-/** Returns a registration with a long name and 16 long peer URLs, which takes 8 KB. */
-export function formatLargeMember(member: number): string {
+/** The most peer URLs that a member may have on a private service, and on a public one. */
+export const URL_COUNTS = [16, 4] as const;
+
+/** Returns a registration with a long name and long peer URLs, which takes 500 bytes for each URL. */
+export function formatLargeMember(member: number, urlCount: number = URL_COUNTS[0]): string {
   const name = `m${member}`.padEnd(250, "n");
-  const urls = Array.from({ length: 16 }, (_, at) => `http://m${member}u${at}.${LONG_DOMAIN}:2380`);
+  const urls = Array.from({ length: urlCount }, (_, at) => `http://m${member}u${at}.${LONG_DOMAIN}:2380`);
   return urls.map((url) => `${name}=${url}`).join(",");
 }

@@ -17,6 +17,7 @@ import {
   formatLargeMember,
   LONG_DOMAIN,
   toMembersRange,
+  URL_COUNTS,
 } from "./requests.ts";
 import {
   getAttackerAddress,
@@ -165,12 +166,20 @@ export async function register(
   await sendOk({ port, method: "PUT", path: `/${token}/${id}`, headers: FORM }, `value=${value}`);
 }
 
-/** Registers large members, but only as many as fit if the service is public. */
+/** Registers the largest members that the service accepts, but only as many as fit if the service is public. */
 export async function createLargeToken(port: number, members = 32): Promise<string> {
   const token = await createToken(port, 9);
+  // Filling a token takes a good part of what one network may write to a public service.
+  const localAddress = `127.3.${tokens % 256}.1`;
+  let urlCount: number = URL_COUNTS[0];
   for (let member = 1; member <= members; member++) {
-    const request = { port, method: "PUT", path: `/${token}/${member}`, headers: FORM };
-    const { status, body } = await send(request, `value=${formatLargeMember(member)}`);
+    const request = { port, localAddress, method: "PUT", path: `/${token}/${member}`, headers: FORM };
+    let response = await send(request, `value=${formatLargeMember(member, urlCount)}`);
+    if (response.status !== 201 && member === 1) {
+      urlCount = URL_COUNTS[1];
+      response = await send(request, `value=${formatLargeMember(member, urlCount)}`);
+    }
+    const { status, body } = response;
     if (status === 403 && member > 1) break;
     if (status !== 201) throw new Error(`${request.path}: ${status} ${body}`);
   }
