@@ -16,12 +16,12 @@ const FLAGS = {
   },
   "The run": {
     of: choice(
-      "What to test; registry takes only --minutes and --seed, replacement and agent only --only, upkeep all three, backup --only, --measure and --quorate, and public --minutes and its own flags",
+      "What to test; registry takes only --minutes and --seed, replacement and agent only --only, upkeep all three, backup --only, --measure and --quorate, and public --minutes, --only and its own flags",
       ["nodes", "registry", "replacement", "agent", "backup", "upkeep", "public"],
       "nodes",
     ),
     only: text(
-      "The one replacement, agent, backup or upkeep run to make, such as 'etcd 3.5' or quorate",
+      "The one replacement, agent, backup or upkeep run to make, such as 'etcd 3.5' or quorate; for public, part of a burst's name, or tactics",
       "",
       "NAME",
     ),
@@ -47,6 +47,12 @@ const FLAGS = {
       512,
       0,
       1_000_000,
+    ),
+    "heap-limit": integer("Its --max-old-space-size in MiB; 0 is Node's default", 256, 0, 1_000_000),
+    networks: choice(
+      "How many networks attack it; one must not harm its users, and 50 must not end it",
+      ["1", "50"],
+      "50",
     ),
     "token-minutes": integer(
       "How long its open tokens live; the attack begins anew after each such period",

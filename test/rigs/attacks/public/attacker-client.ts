@@ -5,7 +5,7 @@ import { isIPv6, type Socket } from "node:net";
 import { createSecureContext } from "node:tls";
 import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
-import { count, type Tally } from "#test/support/lab/rig/measure.ts";
+import { type Tally } from "#test/support/lab/rig/measure.ts";
 import { openConnection } from "../traffic.ts";
 import { HOST, SERVICE_IPV6 } from "./addresses.ts";
 
@@ -21,8 +21,8 @@ export class AttackerClient {
   /** The number of each status and error code. */
   readonly outcomes: Tally = new Map();
 
-  count(outcome: string | number): void {
-    count(this.outcomes, outcome);
+  count(outcome: string | number, times = 1): void {
+    this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + times);
   }
 
   describeOutcomes(): string {

@@ -16,10 +16,22 @@ import { buildHttpRequest, encodeGrpcCalls } from "../requests.ts";
 import { runEvery } from "../traffic.ts";
 import { ATTACKER_NETWORKS, HOST, pickAttackerAddress } from "./addresses.ts";
 import { AttackerClient } from "./attacker-client.ts";
+import {
+  pipelineSrvQueries,
+  repeatRegistrations,
+  requestZoneFiles,
+  writeToWatchedTokens,
+} from "./large-token-bursts.ts";
 
-interface Burst {
+export interface Burst {
   /** Freezes an etcd store for the first seconds. */
   readonly freezesStore?: boolean;
+  /** Leaves the service a third of a core, as on a small virtual machine. */
+  readonly slowsService?: boolean;
+  /** Attacks a new service with the default `--storage-limit`, because it uses up the attacker's storage or its writes. */
+  readonly needsOwnService?: boolean;
+  /** How long the users keep booting clusters. By default, they boot once. */
+  readonly seconds?: number;
   /** Resolves at the moment at which the attack strikes. Its traffic ends with the attacker's process. */
   readonly start: (client: AttackerClient, token: string) => Promise<unknown> | void;
 }
@@ -28,7 +40,7 @@ interface Burst {
 const PARALLEL = 8;
 
 export const BURSTS: Readonly<Record<string, Burst>> = {
-  "a flood from 50 new networks": { start: floodFromNewNetworks },
+  "a flood from new addresses": { start: floodFromNewNetworks },
   "190 forms of plus signs": {
     start: (client, token) => endBodiesTogether(client, token, 190, 1, Buffer.alloc(65_000, "+")),
   },
@@ -38,6 +50,19 @@ export const BURSTS: Readonly<Record<string, Burst>> = {
   "cancelled Puts": { start: cancelPuts, freezesStore: true },
   "536 unread downloads": { start: fillSendBuffers },
   "900 unread bodies of 1,000 chunks": { start: sendUnreadChunks },
+  "pipelined SRV queries for large tokens": { start: pipelineSrvQueries, needsOwnService: true, seconds: 28 },
+  "requests for the zone files of large tokens": {
+    start: requestZoneFiles,
+    needsOwnService: true,
+    slowsService: true,
+    seconds: 12,
+  },
+  "repeated registrations in large tokens": { start: repeatRegistrations, needsOwnService: true, seconds: 6 },
+  "proxies for large tokens with 1,984 watches": {
+    start: writeToWatchedTokens,
+    needsOwnService: true,
+    seconds: 12,
+  },
 };
 
 /** Starts a burst. Returns a function that describes what the attacker has got. */

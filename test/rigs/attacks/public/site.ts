@@ -10,7 +10,13 @@ import type { Lab, Place } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS, Machine, openHub } from "#test/support/lab/machine.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { readMemoryBytes } from "#test/support/lab/rig/measure.ts";
-import { ATTACKER_RANGES, HOST, SERVICE_FILES_MAX, SERVICE_IPV6 } from "./addresses.ts";
+import {
+  ATTACKER_RANGES,
+  HOST,
+  NETWORK_COUNT_VARIABLE,
+  SERVICE_FILES_MAX,
+  SERVICE_IPV6,
+} from "./addresses.ts";
 import { openMemoryGroup } from "./memory-group.ts";
 
 const LOCAL_URL = "http://127.0.0.1:8087";
@@ -18,10 +24,14 @@ const ATTACKER_GATEWAY = { ipv4: "10.0.255.1", ipv6: "fd00::2" };
 
 export interface SiteOptions {
   readonly store: "sqlite" | "etcd";
-  /** In MiB. */
-  readonly storageLimit: number;
+  /** In MiB. Undefined is the service's default. */
+  readonly storageLimit: number | undefined;
   /** In MiB. 0 is no limit. */
   readonly memoryLimit: number;
+  /** The size of V8's old generation, in MiB. 0 is Node's default. */
+  readonly heapLimit: number;
+  /** How many /24 networks the attacker has. */
+  readonly networks: "1" | "50";
   readonly tokenMinutes: number;
   /** The program that runs the service. */
   readonly quorate: string;
@@ -30,7 +40,7 @@ export interface SiteOptions {
 export interface Site extends SiteOptions {
   /** The service's machine, and the bridge for the users' machines. */
   readonly hub: Place;
-  readonly attackerMachine: Machine;
+  readonly attackerMachine: Place;
   readonly service: Program;
   /** Undefined with SQLite. */
   readonly etcdStore: Program | undefined;
@@ -45,6 +55,8 @@ export interface Site extends SiteOptions {
   readMetric(name: string): Promise<number>;
   /** Describes the memory, the descriptors and the files that the service holds now. */
   describeResources(): string;
+  /** Returns how much the service and its store have written to the disk. It is only valid while they run. */
+  readWrittenBytes(): number;
   /** Whether the kernel has killed the service for exceeding `memoryLimit`. */
   wasKilled(): boolean;
 }
@@ -62,16 +74,23 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
   // A real service does not share its CPUs with its clients, so give it the highest priority here, and the attacker the
   // lowest.
   const place = withNiceness(-10);
-  const attackerMachine = await plugInAttacker(lab, withNiceness(5));
+  const machine = await plugInAttacker(lab, withNiceness(5));
+  const attackerMachine: Place = {
+    wrap: (command, args) =>
+      machine.wrap("env", [`${NETWORK_COUNT_VARIABLE}=${options.networks}`, command, ...args]),
+  };
 
   const flags = [
     `--public=${HOST}`,
     `--cert-file=${cert}`,
     `--key-file=${key}`,
-    `--storage-limit=${options.storageLimit}`,
+    `--memory-limit=${options.memoryLimit}`,
     `--token-ttl=${options.tokenMinutes}m`,
-    `--cluster-ttl=${options.tokenMinutes}m`,
   ];
+  // Until 0.7, the lifetime of a cluster's token had another flag.
+  const help = await lab.ok(options.quorate, ["serve", "--help"]);
+  flags.push(`${help.includes("--cluster-ttl") ? "--cluster-ttl" : "--report-ttl"}=${options.tokenMinutes}m`);
+  if (options.storageLimit !== undefined) flags.push(`--storage-limit=${options.storageLimit}`);
   let etcdStore: Program | undefined;
   if (options.store === "etcd") {
     const storeFlags = [`--data-dir=${join(lab.dir, "store")}`, "--auto-compaction-retention=1m"];
@@ -83,7 +102,8 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
   const serve = [`--nofile=${SERVICE_FILES_MAX}`, options.quorate, "serve", `--data-dir=${data}`, ...flags];
   const group = options.memoryLimit === 0 ? undefined : openMemoryGroup(lab, options.memoryLimit);
   const [command, limited] = group?.wrap("prlimit", serve) ?? ["prlimit", serve];
-  const service = lab.start("service", command, limited, { place });
+  const env = options.heapLimit === 0 ? {} : { NODE_OPTIONS: `--max-old-space-size=${options.heapLimit}` };
+  const service = lab.start("service", command, limited, { place, env });
   await service.waitForOutput(/ready to serve discovery requests/);
 
   const keyFile = join(data, "admin.key");
@@ -112,12 +132,18 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
         .map((file) => `${basename(file)} ${formatBinarySize(statSync(join(lab.dir, file)).size)}`);
       return [`${memory} resident`, `${descriptors} descriptors`, ...files].join(", ");
     },
+    readWrittenBytes: () => readWrittenBytes(service) + readWrittenBytes(etcdStore),
     wasKilled: () => (group?.countKills() ?? 0) > 0,
     async readMetric(name) {
       const counters = (await get("/metrics")).matchAll(new RegExp(`^${name}\\S* (\\d+)`, "gm"));
       return [...counters].reduce((sum, [, count]) => sum + Number(count), 0);
     },
   };
+}
+
+function readWrittenBytes(program: Program | undefined): number {
+  if (program?.running !== true) return 0;
+  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${program.pid}/io`, "utf8"))?.[1]);
 }
 
 /** A local route lets the machine use every address of its ranges. */

@@ -10,18 +10,27 @@ import { type EtcdBinaries, etcd35, etcd36, etcd37, requireBoth } from "#test/su
 import { eventually } from "#test/support/lab/eventually.ts";
 import { fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { Lab } from "#test/support/lab/lab.ts";
+import type { Machine } from "#test/support/lab/machine.ts";
+import type { Program } from "#test/support/lab/program.ts";
 import { computeMedian, summarizeLatency } from "#test/support/lab/rig/measure.ts";
 import { runInLab } from "#test/support/lab/rig/run.ts";
 import { formatSeconds, pause, startEvery } from "#test/support/lab/rig/time.ts";
 import type { DelayLimits } from "../attack.ts";
 import { AttackRunner, listDelays } from "../runner.ts";
 import { isAttackerNetwork, SERVICE_FILES_MAX } from "./addresses.ts";
-import { BURSTS } from "./bursts.ts";
+import { BURSTS, type Burst } from "./bursts.ts";
 import { openSite, type Site, type SiteOptions } from "./site.ts";
 import { type Bootstrap, Users } from "./users.ts";
 
 const V3_ETCD = etcd37.type === "found" ? etcd37 : etcd36;
 const BOOT_INTERVAL_MS = 10_000;
+const BURST_BOOT_INTERVAL_MS = 5000;
+/** A slowed service runs for the first part of each period, as under a cgroup's CPU quota. */
+const SLOWED = { runningMs: 33, stoppedMs: 67 };
+/** The name with which `--only` selects the mix of tactics. */
+const TACTICS = "tactics";
+/** The service's log line for a user's network that has lost a connection to the memory budget. */
+const USER_EVICTED = /^(?=.*is being limited)(?=.*--memory-limit).*"remote-addr":"10\.0\..*$/m;
 /**
  * Replacements are spaced out, because a network that keeps the service busy loses its priority over the attacker's
  * networks.
@@ -49,6 +58,16 @@ interface SoakOptions extends SiteOptions {
   readonly minutes: number;
   /** Also times the users of a second service, which shares the machine but is not attacked. */
   readonly control: boolean;
+  /** Runs only the bursts whose names contain this text, or only the mix of tactics. Empty runs everything. */
+  readonly only: string;
+}
+
+/** What the users of all attacked services have seen. */
+interface Results {
+  failures: number;
+  failedBoots: number;
+  /** The milliseconds of each boot that succeeded during an attack. */
+  readonly bootTimes: number[];
 }
 
 /** Returns whether the run has passed. */
@@ -56,11 +75,21 @@ export function soakPublic(options: SoakOptions): Promise<boolean> {
   const needs = requireBoth(etcd35, fleetsNeed);
   if (needs.type === "missing") throw new UsageError(needs.reason);
   const [etcd] = needs.value;
+  if (options.only !== TACTICS && selectBursts(options.only).length === 0)
+    throw new UsageError(`--only ${options.only} is neither "${TACTICS}" nor part of a burst's name`);
   return runInLab({}, async (lab) => {
-    const soak = new PublicSoak(lab, await openSite(lab, etcd, options), etcd);
+    const soak = new PublicSoak(lab, await openSite(lab, etcd, options), etcd, {
+      failures: 0,
+      failedBoots: 0,
+      bootTimes: [],
+    });
     await soak.run(options, options.control ? await openControl(lab, etcd, options) : undefined);
     console.log("Passed.");
   });
+}
+
+function selectBursts(only: string): [name: string, burst: Burst][] {
+  return Object.entries(BURSTS).filter(([name]) => name.includes(only));
 }
 
 /** Starts the control service, and returns its users. It has a lab of its own, because it uses the same names. */
@@ -75,10 +104,16 @@ class PublicSoak {
   readonly #site: Site;
   readonly #users: Users;
   readonly #bootstraps: readonly [Bootstrap, ...Bootstrap[]];
+  readonly #etcd: EtcdBinaries;
+  readonly #results: Results;
   #peakStorageBytes = 0;
-  #failures = 0;
+  #guardResets = 0;
+  /** How much of the service's log has been searched for resets. */
+  #checkedOutput = 0;
 
-  constructor(lab: Lab, site: Site, etcd: EtcdBinaries) {
+  constructor(lab: Lab, site: Site, etcd: EtcdBinaries, results: Results) {
+    this.#etcd = etcd;
+    this.#results = results;
     this.#lab = lab;
     this.#site = site;
     this.#users = new Users(lab, site.hub, etcd);
@@ -87,26 +122,50 @@ class PublicSoak {
   }
 
   /** @throws Error if a check has failed. */
-  async run(
-    { minutes, tokenMinutes, store, storageLimit, memoryLimit }: SoakOptions,
+  async run(options: SoakOptions, control: Users | undefined): Promise<void> {
+    const { store, storageLimit, memoryLimit, heapLimit, networks, only } = options;
+    const memory = memoryLimit === 0 ? "no memory limit" : `a memory limit of ${memoryLimit} MiB`;
+    const heap = heapLimit === 0 ? "Node's default heap" : `a heap of ${heapLimit} MiB`;
+    console.log(
+      `The service has --store ${store}, --storage-limit ${storageLimit}, ${memory}, ${heap} and ${SERVICE_FILES_MAX} open files.`,
+    );
+    console.log(`The attacker has ${networks === "1" ? "one network" : `${networks} networks and a /48`}.`);
+    if (V3_ETCD.type === "missing") console.log(`No member uses v3 discovery, because ${V3_ETCD.reason}.`);
+    const bursts = selectBursts(only);
+    for (const [name, burst] of bursts.filter(([, { needsOwnService }]) => needsOwnService))
+      await this.#runBurstOnOwnService(name, burst);
+    const sharedBursts = bursts.filter(([, { needsOwnService }]) => !needsOwnService);
+    if (only === "" || only === TACTICS) await this.#runTactics(options, sharedBursts, control);
+    else await this.#runBursts(sharedBursts);
+
+    const { failures, failedBoots, bootTimes } = this.#results;
+    const times = bootTimes.length === 0 ? "" : `: ${describeTimes(bootTimes)}`;
+    console.log(
+      `Under attack, ${bootTimes.length} of ${bootTimes.length + failedBoots} clusters booted${times}.`,
+    );
+    if (failures > 0) throw new Error(`${failures} of the checks above have failed`);
+  }
+
+  get #hasOneNetwork(): boolean {
+    return this.#site.networks === "1";
+  }
+
+  /** Measures a quiet phase, sends the bursts and then the mix of tactics, and cleans up. */
+  async #runTactics(
+    { minutes, tokenMinutes }: SoakOptions,
+    bursts: readonly [string, Burst][],
     control: Users | undefined,
   ): Promise<void> {
-    const memory = memoryLimit === 0 ? "no memory limit" : `a memory limit of ${memoryLimit} MiB`;
-    console.log(
-      `The service has --store ${store}, --storage-limit ${storageLimit}, ${memory} and ${SERVICE_FILES_MAX} open files.`,
-    );
-    if (V3_ETCD.type === "missing") console.log(`No member uses v3 discovery, because ${V3_ETCD.reason}.`);
     for (const users of [this.#users, control]) {
       await users?.foundSignedCluster();
       // etcd rejects member changes in a cluster's first seconds, which would inflate the base line.
       await users?.replaceMember();
     }
     console.log("The quiet phase has begun.");
-    const quiet = await this.#useService(this.#users, Math.min(QUIET_MS_MAX, minutes * 30_000));
+    const quiet = await this.#useService(this.#users, Math.min(QUIET_MS_MAX, minutes * 30_000), false);
 
     const { service } = this.#site;
-    for (const [name, { freezesStore = false }] of Object.entries(BURSTS))
-      await this.#runBurst(name, freezesStore);
+    await this.#runBursts(bursts);
     const earlierEvictions = await this.#site.readMetric("quorate_memory_evictions_total");
     console.log(`Before the attack: ${this.#site.describeResources()}`);
     let peakBytes = 0;
@@ -122,7 +181,6 @@ class PublicSoak {
       await this.#describeService();
       await this.#cleanUp();
     }
-    if (this.#failures > 0) throw new Error(`${this.#failures} of the checks above have failed`);
   }
 
   /** Sends the whole mix of tactics beside the users, and shows what the service holds during and after that. */
@@ -131,12 +189,13 @@ class PublicSoak {
     const printResources = (moment: string): void => {
       if (service.running) console.log(`${moment}: ${this.#site.describeResources()}`);
     };
+    const bystander = await this.#users.startBystander();
     const runner = new AttackRunner(this.#lab, attackerMachine);
     const wave = await runner.run("tactics", [service], async () => {
       console.log("The attack has begun.");
       const times = await Promise.all([
-        this.#useService(this.#users, durationMs),
-        control && pause(CONTROL_OFFSET_MS).then(() => this.#useService(control, durationMs)),
+        this.#useService(this.#users, durationMs, true),
+        control && pause(CONTROL_OFFSET_MS).then(() => this.#useService(control, durationMs, false)),
       ]);
       printResources("Under attack");
       return times;
@@ -145,42 +204,140 @@ class PublicSoak {
     console.log(`${wave.report}\nIt used ${Math.round(100 * wave.cpuShare)} % of a core.`);
     await pause(SETTLE_MS);
     printResources("After the attack");
+    await this.#checkResets(bystander);
     return wave;
   }
 
   /** Records a failure. The run continues, so that it shows all of them. */
   #fail(failure: string): void {
-    this.#failures++;
+    this.#results.failures++;
     console.log(`FAILED: ${failure}`);
   }
 
-  /** Boots a cluster with each protocol as soon as a burst strikes, from networks that have no credit left. */
-  async #runBurst(name: string, freezesStore: boolean): Promise<void> {
+  /** One network must not harm the users. Many networks may, as long as the service survives, so that is only reported. */
+  #reportHarm(harm: string): void {
+    if (this.#hasOneNetwork) this.#fail(harm);
+    else console.log(`TOLERATED: ${harm}`);
+  }
+
+  /** Boots a cluster during an attack, and records the result. */
+  async #bootUnderAttack(bootstrap: Bootstrap, machine?: Machine): Promise<number> {
+    try {
+      const tookMs = await this.#users.boot(bootstrap, { machine });
+      this.#results.bootTimes.push(tookMs);
+      return tookMs;
+    } catch (error) {
+      this.#results.failedBoots++;
+      throw error;
+    }
+  }
+
+  /** Looks for users' connections that the service has reset, and stops the bystander. */
+  async #checkResets(bystander: Program | undefined): Promise<void> {
+    const { service } = this.#site;
+    const wasReset = bystander?.running === false;
+    await bystander?.stop("SIGKILL");
+    if (!service.running) return;
+    if (wasReset) this.#reportHarm(`a bystander lost its long poll: ${bystander.output.trim()}`);
+    const eviction = USER_EVICTED.exec(service.output.slice(this.#checkedOutput))?.[0];
+    this.#checkedOutput = service.mark();
+    if (eviction !== undefined) this.#reportHarm(`the memory budget reset a user's connection: ${eviction}`);
+    const guardResets = await this.#site.readMetric("quorate_memory_guard_resets_total");
+    if (guardResets > this.#guardResets)
+      this.#reportHarm(`the memory guard had to act ${guardResets - this.#guardResets} times`);
+    this.#guardResets = guardResets;
+  }
+
+  async #runBursts(bursts: readonly [string, Burst][]): Promise<void> {
+    const { service } = this.#site;
+    for (const [name, burst] of bursts) {
+      await this.#runBurst(name, burst);
+      ok(service.running, "the service has ended");
+    }
+  }
+
+  /** The service has a lab of its own, because it uses the same names. */
+  async #runBurstOnOwnService(name: string, burst: Burst): Promise<void> {
+    const lab = new Lab();
+    let closed: Promise<void> | undefined;
+    const close = (): Promise<void> => (closed ??= lab.close());
+    this.#lab.onClose(close);
+    const site = await openSite(lab, this.#etcd, { ...this.#site, storageLimit: undefined });
+    await new PublicSoak(lab, site, this.#etcd, this.#results).#runBurst(name, burst);
+    await close();
+  }
+
+  /**
+   * Boots a cluster with each protocol as soon as a burst strikes, from networks that have no credit left. If the burst
+   * lasts, more clusters follow from new networks.
+   */
+  async #runBurst(name: string, { freezesStore, slowsService, seconds = 0 }: Burst): Promise<void> {
     const { attackerMachine, service, memoryLimit } = this.#site;
     const machines = await Promise.all(this.#bootstraps.map(() => this.#users.plugInMachine()));
     await this.#users.spendCredit(machines);
-    const boot = async (bootstrap: Bootstrap, at: number): Promise<void> => {
+    const boot = async (bootstrap: Bootstrap, machine?: Machine): Promise<void> => {
       try {
-        const tookMs = await this.#users.boot(bootstrap, { machine: machines[at] });
+        const tookMs = await this.#bootUnderAttack(bootstrap, machine);
         console.log(`  the ${bootstrap.protocol} boot took ${formatSeconds(tookMs)}`);
       } catch (error) {
-        this.#fail(`the ${bootstrap.protocol} boot: ${inspect(error)}`);
+        this.#reportHarm(`the ${bootstrap.protocol} boot: ${inspect(error)}`);
       }
     };
+    const bootRound = (round: number): Promise<unknown> =>
+      round === 0
+        ? Promise.all(this.#bootstraps.map((bootstrap, at) => boot(bootstrap, machines[at])))
+        : boot(this.#getBootstrap(round));
+    // An outage of the store ends long polls, whatever the attacker does.
+    const bystander = freezesStore ? undefined : await this.#users.startBystander();
     console.log(`The attacker sends ${name}.`);
     const runner = new AttackRunner(this.#lab, attackerMachine);
     const { attacked, peakBytes, report } = await runner.run({ burst: name }, [service], async () => {
       if (freezesStore) await this.#freezeStore();
-      return Promise.all([this.#site.readSocketBytes(), ...this.#bootstraps.map(boot)]);
+      const start = { ms: performance.now(), bytes: this.#site.readWrittenBytes() };
+      const end = Promise.race([timer(seconds * 1000, undefined, { ref: false }), service.exited]);
+      const booting = startEvery(BURST_BOOT_INTERVAL_MS, end, bootRound);
+      const [socketBytes] = await Promise.all([
+        this.#site.readSocketBytes(),
+        booting,
+        slowsService && this.#slowService(booting),
+      ]);
+      const writtenBytes = Math.max(0, this.#site.readWrittenBytes() - start.bytes);
+      return { socketBytes, writeRate: Math.round((1000 * writtenBytes) / (performance.now() - start.ms)) };
     });
     await runner.close();
-    const [socketBytes] = attacked;
+    const { socketBytes, writeRate } = attacked;
     console.log(
-      `  ${formatBinarySize(peakBytes)} resident at most, and ${formatBinarySize(socketBytes)} in sockets; ${report}`,
+      `  ${formatBinarySize(peakBytes)} resident at most, ${formatBinarySize(socketBytes)} in sockets, and ${formatBinarySize(writeRate)}/s to the disk; ${report}`,
     );
-    ok(service.running, `the service has ended\n${service.tail()}`);
-    if (memoryLimit > 0 && peakBytes + socketBytes > memoryLimit * 1024 * 1024)
+    await this.#checkResets(bystander);
+    if (!service.running) this.#failForEnd();
+    else if (memoryLimit > 0 && peakBytes + socketBytes > memoryLimit * 1024 * 1024)
       this.#fail("together with its sockets, the service exceeded its memory limit");
+  }
+
+  #failForEnd(): void {
+    this.#fail(
+      this.#site.wasKilled()
+        ? "the service ran out of memory"
+        : `the service has ended\n${this.#site.service.tail()}`,
+    );
+  }
+
+  #getBootstrap(round: number): Bootstrap {
+    return this.#bootstraps[round % this.#bootstraps.length] ?? this.#bootstraps[0];
+  }
+
+  /** Signals need no CPU controller, which a container often lacks. */
+  async #slowService(until: Promise<unknown>): Promise<void> {
+    const { service } = this.#site;
+    const ended = new AbortController();
+    void until.finally(() => ended.abort());
+    while (!ended.signal.aborted) {
+      service.kill("SIGSTOP");
+      await pause(SLOWED.stoppedMs);
+      service.kill("SIGCONT");
+      await pause(SLOWED.runningMs);
+    }
   }
 
   async #freezeStore(): Promise<void> {
@@ -192,7 +349,7 @@ class PublicSoak {
   }
 
   /** Boots clusters and replaces members, each at its own interval. */
-  async #useService(users: Users, durationMs: number): Promise<Times> {
+  async #useService(users: Users, durationMs: number, isAttacked: boolean): Promise<Times> {
     const isControl = users !== this.#users;
     const times: Times = new Map();
     const startMs = performance.now();
@@ -205,7 +362,8 @@ class PublicSoak {
         console.log(`  ${name} took ${formatSeconds(tookMs)}`);
         return true;
       } catch (error) {
-        this.#fail(`${name}: ${inspect(error)}`);
+        if (isAttacked) this.#reportHarm(`${name}: ${inspect(error)}`);
+        else this.#fail(`${name}: ${inspect(error)}`);
         return false;
       }
     };
@@ -218,8 +376,10 @@ class PublicSoak {
     // The timer must not keep this process alive after the service has ended.
     const end = Promise.race([timer(durationMs, undefined, { ref: false }), this.#site.service.exited]);
     const booting = startEvery<unknown>(BOOT_INTERVAL_MS, end, (round) => {
-      const bootstrap = this.#bootstraps[round % this.#bootstraps.length] ?? this.#bootstraps[0];
-      const boot = measure(`${bootstrap.protocol} boot`, () => users.boot(bootstrap));
+      const bootstrap = this.#getBootstrap(round);
+      const boot = measure(`${bootstrap.protocol} boot`, () =>
+        isAttacked ? this.#bootUnderAttack(bootstrap) : users.boot(bootstrap),
+      );
       return isControl
         ? boot
         : Promise.all([boot, pause(BOOT_INTERVAL_MS).then(() => this.#sampleStorage())]);
@@ -234,7 +394,7 @@ class PublicSoak {
       const use = await this.#site.readStorage();
       this.#peakStorageBytes = Math.max(this.#peakStorageBytes, use.limit_bytes - use.free_bytes);
     } catch (error) {
-      this.#fail(`the operator cannot see the storage: ${String(error)}`);
+      this.#reportHarm(`the operator cannot see the storage: ${String(error)}`);
     }
   }
 
@@ -243,16 +403,14 @@ class PublicSoak {
    * is one, its median and its worst time are the base lines. Otherwise the quiet phase's median is.
    */
   #compare(quiet: Times, attacked: Times, controlled: Times | undefined): void {
-    const describe = (all: readonly number[]): string =>
-      `median ${formatSeconds(computeMedian(all))} and worst ${formatSeconds(Math.max(...all))} of ${all.length}`;
     for (const [kind, times] of attacked) {
       const quietMs = computeMedian(quiet.get(kind) ?? []);
-      console.log(`${kind}: quiet median ${formatSeconds(quietMs)}; under attack ${describe(times)}`);
+      console.log(`${kind}: quiet median ${formatSeconds(quietMs)}; under attack ${describeTimes(times)}`);
       const controlTimes = controlled?.get(kind);
-      if (controlTimes !== undefined) console.log(`${kind} at the control: ${describe(controlTimes)}`);
+      if (controlTimes !== undefined) console.log(`${kind} at the control: ${describeTimes(controlTimes)}`);
       const base = summarizeLatency(controlTimes ?? [quietMs]);
       for (const figure of listDelays(base, summarizeLatency(times), LIMITS))
-        this.#fail(
+        this.#reportHarm(
           `${kind}: the ${figure} time is too far above its base line of ${formatSeconds(base[`${figure}Ms`])}`,
         );
     }
@@ -266,15 +424,14 @@ class PublicSoak {
       `The service's resident memory peaked at ${formatBinarySize(peakBytes)}, and the kernel ${isKilled ? "killed" : "did not kill"} it.`,
     );
     if (!service.running) {
-      this.#fail(isKilled ? "the service ran out of memory" : `the service has ended\n${service.tail()}`);
+      this.#failForEnd();
       return;
     }
     const evictions = (await this.#site.readMetric("quorate_memory_evictions_total")) - earlierEvictions;
     console.log(`It closed ${evictions} connections to stay within its memory budget.`);
-    const guardResets = await this.#site.readMetric("quorate_memory_guard_resets_total");
-    if (guardResets > 0) this.#fail(`the memory guard had to act ${guardResets} times`);
-    else console.log("The memory guard never had to act.");
-    if (evictions === 0 && memoryLimit > 0)
+    if (this.#guardResets === 0) console.log("The memory guard never had to act.");
+    // The limits for each network are meant to keep a single one from filling the budget, or the registry.
+    if (evictions === 0 && memoryLimit > 0 && !this.#hasOneNetwork)
       this.#fail("the attack did not fill the memory budget; lower --memory-limit");
   }
 
@@ -284,7 +441,8 @@ class PublicSoak {
     console.log(
       `The service used up to ${formatBinarySize(this.#peakStorageBytes)} of storage, evicted ${evictions} times and logged ${formatBinarySize(output.length)}.`,
     );
-    if (evictions === 0) this.#fail("the attack did not fill the registry; lower --storage-limit");
+    if (evictions === 0 && !this.#hasOneNetwork)
+      this.#fail("the attack did not fill the registry; lower --storage-limit");
   }
 
   /** Follows "Clean up after an attack" in docs/reference/public.md, for attackers that stay below the limits. */
@@ -310,6 +468,10 @@ class PublicSoak {
     ok(leftBytes <= LEFT_PART_MAX * beforeBytes, result);
     console.log(result);
   }
+}
+
+function describeTimes(all: readonly number[]): string {
+  return `median ${formatSeconds(computeMedian(all))} and worst ${formatSeconds(Math.max(...all))} of ${all.length}`;
 }
 
 function sumAttackerBytes(networks: readonly NetworkUse[]): number {

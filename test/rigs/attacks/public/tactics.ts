@@ -6,7 +6,7 @@ import { isIPv6, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { STREAMS_PER_CONNECTION_MAX } from "#discovery/config/limits.ts";
 import { frame as toDnsFrame } from "#discovery/dns/server-tcp.ts";
-import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { FrameFlag, FrameType } from "#etcd-api/server/http2/http2.ts";
 import { must } from "#lib/assert.ts";
 import { frame, HELLO } from "#test/unit/etcd-api/server/support/frames.ts";
@@ -17,13 +17,20 @@ import {
   buildSrvQuery,
   encodeGets,
   encodeWatchCalls,
-  formatLargeMember,
   NO_WINDOW,
   toMembersRange,
 } from "../requests.ts";
 import { ATTACKER_NETWORKS, ATTACKER_SOCKETS_MAX, HOST, pickAttackerAddress } from "./addresses.ts";
 import { type AttackerClient, getServiceAddress } from "./attacker-client.ts";
 import { buildFrameFloods, openWindowByteByByte, sendFrameFlood } from "./http2-floods.ts";
+import {
+  countMembersPer8Kb,
+  createToken,
+  fillToken,
+  makeId,
+  post,
+  registerLargeMember,
+} from "./large-tokens.ts";
 
 export interface Tactic {
   readonly perSecond: number;
@@ -37,8 +44,6 @@ export interface Tactic {
 /** The last network only creates the shared tokens, which the others fill. It thus stays too light for eviction. */
 const CREATOR = ATTACKER_NETWORKS - 1;
 const SHARED_TOKENS = 12;
-/** The largest number that fits into a public token. */
-const LARGE_MEMBERS = 7;
 /** Enough tokens to get past the limits for each token. */
 const IDLE_TOKENS_MAX = 100;
 /** The sockets of all tactics but the long polls. */
@@ -49,7 +54,6 @@ const UNFINISHED_HANDSHAKE = Buffer.from("16030100060100ffff0303", "hex");
 const YEAR_MS = 365 * 86_400_000;
 
 const pick = <T>(list: readonly T[]): T => must(list[randomInt(list.length)], () => "the list is empty");
-const makeId = (): string => randomBytes(7).toString("hex").replace(/^0/, "1");
 /** Each new connection comes from another address. */
 const pickAddress = (): string => pickAttackerAddress(randomInt(ATTACKER_NETWORKS), randomInt(65_536));
 /** Requests come from few addresses of each network, so that they can reuse connections. */
@@ -58,18 +62,6 @@ const pickSender = (first = 0, end = ATTACKER_NETWORKS): string =>
 /** A network whose protected tokens have used up its limit cannot start a bootstrap, so the networks divide the work. */
 const pickHoarder = (): string => pickSender(0, CREATOR / 2);
 const pickFounder = (): string => pickSender(CREATOR / 2, CREATOR);
-
-async function createToken(client: AttackerClient, from: string, size: number): Promise<string | undefined> {
-  return (await client.send(from, `GET /new?size=${size}`))?.trim().slice(-32);
-}
-
-function register(client: AttackerClient, from: string, token: string): Promise<unknown> {
-  return client.send(from, `PUT /${token}/${makeId()}`, `value=${formatLargeMember(randomInt(1e9))}`);
-}
-
-function post(client: AttackerClient, from: string, key: TokenKey, message: Unsigned): Promise<unknown> {
-  return client.send(from, `POST /${key.token}?signed`, JSON.stringify(key.sign(message)));
-}
 
 /** Sends a request now and at every interval, which keeps the connection open. */
 function keepRequesting(
@@ -114,7 +106,7 @@ async function deleteWatchedToken(client: AttackerClient): Promise<void> {
   const from = pickFounder();
   const token = await createToken(client, from, 1);
   if (token === undefined) return;
-  for (let member = 0; member < LARGE_MEMBERS; member++) await register(client, from, token);
+  await fillToken(client, from, token);
   const watch = { ...toMembersRange(token), startRevision: 1n, prevKv: true };
   const closed = holdHttp2(client, NO_WINDOW, encodeWatchCalls(2, watch));
   await pause(1000);
@@ -131,8 +123,7 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
       await createToken(setup, pickAttackerAddress(CREATOR, at), at === 0 ? 9 : 1),
       describeFailure,
     );
-    for (let member = 0; member < (at === 0 ? LARGE_MEMBERS : 1); member++)
-      await register(setup, pickHoarder(), token);
+    await fillToken(setup, pickHoarder(), token, at === 0 ? Number.POSITIVE_INFINITY : 1);
     shared.push(token);
   }
   const [large] = shared;
@@ -181,8 +172,9 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
       openMax: 200,
       async act(client) {
         const from = pickFounder();
-        const token = await createToken(client, from, 1);
-        if (token !== undefined) await register(client, from, token);
+        const size = countMembersPer8Kb();
+        const token = await createToken(client, from, size);
+        if (token !== undefined) await fillToken(client, from, token, size);
       },
     },
     "unused tokens": {
@@ -196,7 +188,7 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
     "large proxies": {
       perSecond: 3,
       openMax: 20,
-      act: (client) => register(client, pickHoarder(), pick(shared)),
+      act: (client) => registerLargeMember(client, pickHoarder(), pick(shared)),
     },
     "signed reports": {
       perSecond: 15,

@@ -9,6 +9,7 @@ import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { Host } from "#test/support/lab/fleet/host.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 import { Machine } from "#test/support/lab/machine.ts";
+import type { Program } from "#test/support/lab/program.ts";
 import type { Status } from "#test/support/lab/quorate.ts";
 import { HOST } from "./addresses.ts";
 
@@ -45,6 +46,14 @@ export class Users {
 
   createToken(place = this.#hub): Promise<string> {
     return this.#curl(place, `${SERVICE_URL}/new?size=3`);
+  }
+
+  /** Starts a bystander, which polls a token as a waiting member does. It only ends if a poll fails or is reset. */
+  async startBystander(): Promise<Program> {
+    const polls = `${await this.createToken()}?wait=true&poll=[1-100000]`;
+    return this.#lab.start("bystander", "curl", ["-fsS", "--fail-early", "--http1.1", polls], {
+      place: this.#hub,
+    });
   }
 
   /** Returns a machine in a network that the service has not seen yet. `boot` unplugs it. */
