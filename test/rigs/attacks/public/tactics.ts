@@ -20,7 +20,13 @@ import {
   NO_WINDOW,
   toMembersRange,
 } from "../requests.ts";
-import { ATTACKER_NETWORKS, ATTACKER_SOCKETS_MAX, HOST, pickAttackerAddress } from "./addresses.ts";
+import {
+  ATTACKER_NETWORKS,
+  ATTACKER_SOCKETS_MAX,
+  HOST,
+  NETWORK_COUNT,
+  pickAttackerAddress,
+} from "./addresses.ts";
 import { type AttackerClient, getServiceAddress } from "./attacker-client.ts";
 import { buildFrameFloods, openWindowByteByByte, sendFrameFlood } from "./http2-floods.ts";
 import {
@@ -44,6 +50,8 @@ export interface Tactic {
 /** The last network only creates the shared tokens, which the others fill. It thus stays too light for eviction. */
 const CREATOR = ATTACKER_NETWORKS - 1;
 const SHARED_TOKENS = 12;
+/** With this many large bootstraps from each of the founders' networks, a registry of 16 MiB is full. */
+const FILLING_BOOTSTRAPS = 72;
 /** Enough tokens to get past the limits for each token. */
 const IDLE_TOKENS_MAX = 100;
 /** The sockets of all tactics but the long polls. */
@@ -114,6 +122,21 @@ async function deleteWatchedToken(client: AttackerClient): Promise<void> {
   await closed;
 }
 
+async function bootstrapLargeToken(client: AttackerClient, from: string): Promise<void> {
+  const size = countMembersPer8Kb();
+  const token = await createToken(client, from, size);
+  if (token !== undefined) await fillToken(client, from, token, size);
+}
+
+/** The tactics alone would need minutes to fill the registry, which a short run does not have. */
+async function fillRegistry(client: AttackerClient): Promise<void> {
+  const fillFrom = async (network: number): Promise<void> => {
+    for (let at = 0; at < FILLING_BOOTSTRAPS; at++)
+      await bootstrapLargeToken(client, pickAttackerAddress(network, at % 8));
+  };
+  await Promise.all(Array.from({ length: CREATOR / 2 }, (_, at) => fillFrom(CREATOR / 2 + at)));
+}
+
 /** Creates the tokens that make requests expensive, and returns the tactics by name. */
 export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Record<string, Tactic>>> {
   const shared: string[] = [];
@@ -129,6 +152,8 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
   const [large] = shared;
   const idle = [...shared];
   const domain = must(await setup.send(pickSender(), `GET /${large}?domain`), describeFailure).trim();
+  // A single network cannot fill the registry, and would only use up the writes that its tactics need.
+  if (NETWORK_COUNT > 1) await fillRegistry(setup);
   const makeQuery = (): Buffer =>
     buildSrvQuery(pick([domain, `${randomBytes(16).toString("hex")}.d.${HOST}`]), 1);
   const udpSockets = Array.from({ length: ATTACKER_NETWORKS }, (_, network) => {
@@ -170,12 +195,7 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
     "large bootstraps": {
       perSecond: 50,
       openMax: 200,
-      async act(client) {
-        const from = pickFounder();
-        const size = countMembersPer8Kb();
-        const token = await createToken(client, from, size);
-        if (token !== undefined) await fillToken(client, from, token, size);
-      },
+      act: (client) => bootstrapLargeToken(client, pickFounder()),
     },
     "unused tokens": {
       perSecond: 20,
