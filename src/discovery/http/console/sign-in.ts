@@ -1,7 +1,7 @@
 /** The routes that start and end a session, and the middleware that requires a session for all later routes. */
 
 import { createHmac, timingSafeEqual } from "node:crypto";
-import { generateCookie, generateSignedCookie } from "hono/cookie";
+import { generateCookie } from "hono/cookie";
 import { html } from "hono/html";
 import { parse } from "hono/utils/cookie";
 import { hashKey, type KeyFile, parseKeyField } from "#discovery/access/key-file.ts";
@@ -32,7 +32,7 @@ export function addSignIn(app: App, services: HttpServices, keys: SessionKeys): 
 }
 
 function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
-  return async (c) => {
+  return (c) => {
     const form = getFormParameters(c);
     const from = clients.getAddress(c);
     const key = parseKeyField(form.get("key"));
@@ -40,7 +40,7 @@ function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
     try {
       const { keyName = "" } = access.authenticateAdmin({ from, key });
       logger.info({ "key-name": keyName, "remote-addr": from }, MSG.signedIn);
-      return seeOther(getRootPath(c) + returnPath, await startSession(c.req.header("origin"), keyName, key));
+      return seeOther(getRootPath(c) + returnPath, startSession(c.req.header("origin"), keyName, key));
     } catch (error) {
       if (error instanceof RetryLaterError) return serveRetryLater(c, returnPath, error);
       if (!hasCode(error, "key_required")) throw error;
@@ -57,12 +57,12 @@ function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
  * passes it on as a referrer.
  */
 function signInWithLink({ clients, logger }: HttpServices, link: SignInLink): HttpHandler {
-  return async (c) => {
+  return (c) => {
     const overview = `${getRootPath(c)}admin`;
     if (c.req.method !== "GET" || !link.redeem(getQueryParameters(c).get("code") ?? ""))
       return seeOther(overview);
     logger.info({ "key-name": link.keyName, "remote-addr": clients.getAddress(c) }, MSG.signedIn);
-    return seeOther(overview, await startSession(new URL(c.req.url).origin, link.keyName, link.key));
+    return seeOther(overview, startSession(new URL(c.req.url).origin, link.keyName, link.key));
   };
 }
 
@@ -151,27 +151,17 @@ export function readSession(c: HttpContext): ConsoleSession | undefined {
   return Number(end) > Date.now() ? { keyName, cookie } : undefined;
 }
 
-/**
- * Checks a session's signature. hono's `parseSigned` does the same, but it is asynchronous, which `Access.checkSession`
- * does not allow.
- */
 export function verifySession({ keyName, cookie }: ConsoleSession, keys: SessionKeys): boolean {
   const value = cookie.slice(0, cookie.lastIndexOf("."));
-  return keys.listKeyDigests(keyName).some((digest) => {
-    const signature = createHmac("sha256", deriveSigningSecret(digest)).update(value).digest("base64");
-    return timingSafeEqual(hashKey(cookie), hashKey(`${value}.${signature}`));
-  });
+  return keys
+    .listKeyDigests(keyName)
+    .some((digest) => timingSafeEqual(hashKey(cookie), hashKey(signSession(value, digest))));
 }
 
 /** Returns the Set-Cookie value that starts a session. @param origin The Origin header of the form. */
-export function startSession(origin: string | undefined, name: string, key: string): Promise<string> {
-  const value = `${Date.now() + LIFETIME_SECONDS * 1000}:${name}`;
-  return generateSignedCookie(
-    NAME,
-    value,
-    deriveSigningSecret(hashKey(key)),
-    buildCookieAttributes(origin, LIFETIME_SECONDS),
-  );
+export function startSession(origin: string | undefined, name: string, key: string): string {
+  const cookie = signSession(`${Date.now() + LIFETIME_SECONDS * 1000}:${name}`, hashKey(key));
+  return generateCookie(NAME, cookie, buildCookieAttributes(origin, LIFETIME_SECONDS));
 }
 
 /** Returns the Set-Cookie value that deletes the cookie. A copy of the cookie stays valid until it expires. */
@@ -179,8 +169,10 @@ export function endSession(origin: string | undefined): string {
   return generateCookie(NAME, "", buildCookieAttributes(origin, 0));
 }
 
-function deriveSigningSecret(digest: Buffer): string {
-  return `${NAME} ${digest.toString("base64")}`;
+/** hono's signed cookies can only be checked asynchronously, which `Access.checkSession` does not allow. */
+function signSession(value: string, keyDigest: Buffer): string {
+  const secret = `${NAME} ${keyDigest.toString("base64")}`;
+  return `${value}.${createHmac("sha256", secret).update(value).digest("base64")}`;
 }
 
 /**

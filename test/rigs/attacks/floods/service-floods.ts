@@ -22,7 +22,7 @@ import { buildHttpFloods, EVENTS, type Flood, type Floods, type HttpTable, PAGE 
 export const ADMIN_KEY = "0123456789abcdef0123456789abcdef";
 const ADMIN = { headers: { Authorization: `Bearer ${ADMIN_KEY}` } };
 const SESSION = {
-  headers: { Cookie: (await startSession(undefined, "admin", ADMIN_KEY)).replace(/;.*/, "") },
+  headers: { Cookie: startSession(undefined, "admin", ADMIN_KEY).replace(/;.*/, "") },
 };
 const TOKENS = 300;
 const NO_TOKEN = "0".repeat(32);

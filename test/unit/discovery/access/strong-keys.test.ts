@@ -21,7 +21,7 @@ async function open(file: "adminKeyFile" | "newKeyFile", rateLimit = 0) {
   return {
     sendKey: (target: string, key: string) => send(target, { Authorization: `Bearer ${key}` }),
     sendSession: async (key: string) => {
-      const [cookie = ""] = (await startSession("https://quorate.test", "ops", key)).split(";");
+      const [cookie = ""] = startSession("https://quorate.test", "ops", key).split(";");
       return send("/admin/list", { cookie });
     },
   };

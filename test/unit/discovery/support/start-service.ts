@@ -48,7 +48,7 @@ export async function startService(flags: readonly string[] = [], consoleOptions
 
 /** Returns the console's overview, as an admin sees it. */
 export async function readConsole(url: string): Promise<string> {
-  const [cookie = ""] = (await startSession(url, "ops", ADMIN_KEY)).split(";");
+  const [cookie = ""] = startSession(url, "ops", ADMIN_KEY).split(";");
   return (await fetch(`${url}/admin`, { headers: { cookie } })).text();
 }
 

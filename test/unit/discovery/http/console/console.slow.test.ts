@@ -140,21 +140,21 @@ test("after five wrong keys an address must wait, even with the right key, and o
   expect((await signIn(KEY)).status).toBe(303);
 });
 
-async function forgeCookie(key: string, name = "ops"): Promise<string> {
-  return (await startSession(ORIGIN, name, key)).split(";")[0] ?? "";
+function forgeCookie(key: string, name = "ops"): string {
+  return startSession(ORIGIN, name, key).split(";")[0] ?? "";
 }
 
 test("cookies that are signed with guessed keys share the limit and the log of the sign-in", async () => {
   const { send, signIn, cookie, logged } = await open();
   stopClock();
   expect((await send("list", { cookie })).status).toBe(200);
-  const forged = await Promise.all(
-    Array.from({ length: 7 }, (_, at) => forgeCookie(`guess-${at}`, at === 0 ? "nobody" : "ops")),
+  const forged = Array.from({ length: 7 }, (_, at) =>
+    forgeCookie(`guess-${at}`, at === 0 ? "nobody" : "ops"),
   );
   const guesses = await Promise.all(forged.map((it) => send("list", { cookie: it })));
   expect(guesses.map(({ status }) => status)).toEqual([401, 401, 401, 401, 401, 429, 429]);
   expect(logged.filter((line) => /key refused.*10\.0\.0\.9/.test(line))).toHaveLength(5);
-  expect((await send("list", { cookie: await forgeCookie(SECOND_KEY) })).status).toBe(429);
+  expect((await send("list", { cookie: forgeCookie(SECOND_KEY) })).status).toBe(429);
   expect((await signIn(KEY)).status).toBe(429);
   // The session that was already in use continues.
   expect((await send("list", { cookie })).status).toBe(200);
@@ -163,7 +163,7 @@ test("cookies that are signed with guessed keys share the limit and the log of t
 test("a browser that keeps sending one stale cookie can still sign in", async () => {
   const { send, signIn, logged } = await open();
   stopClock();
-  const cookie = await forgeCookie("a-key-that-was-removed");
+  const cookie = forgeCookie("a-key-that-was-removed");
   const tabs = await Promise.all(Array.from({ length: 20 }, () => send("list", { cookie })));
   expect(new Set(tabs.map(({ status }) => status))).toEqual(new Set([401]));
   expect(logged.filter((line) => line.includes("key refused"))).toHaveLength(1);

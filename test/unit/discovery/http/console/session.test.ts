@@ -19,26 +19,26 @@ function findName(cookie?: string): string | undefined {
   return session && verifySession(session, new KeyFile(file, silentLogger)) ? session.keyName : undefined;
 }
 
-async function signIn(origin: string | undefined, name = "ops", key = KEY): Promise<string> {
-  return (await startSession(origin, name, key)).split(";")[0] ?? "";
+function signIn(origin: string | undefined, name = "ops", key = KEY): string {
+  return startSession(origin, name, key).split(";")[0] ?? "";
 }
 
-test("a session over plain http is found among other cookies, and ends after exactly 12 hours", async () => {
+test("a session over plain http is found among other cookies, and ends after exactly 12 hours", () => {
   stopClock("Date");
-  const cookie = `a=b; ${await signIn("http://localhost")}; c=d`;
+  const cookie = `a=b; ${signIn("http://localhost")}; c=d`;
   vi.advanceTimersByTime(12 * 3_600_000 - 1);
   expect(findName(cookie)).toBe("ops");
   vi.advanceTimersByTime(1);
   expect(findName(cookie)).toBeUndefined();
 });
 
-test("a cookie that a neighbouring host has set does not replace a secure session", async () => {
-  const planted = await signIn("http://localhost", "other", OTHER_KEY);
-  expect(findName(`${planted}; ${await signIn("https://quorate.test")}`)).toBe("ops");
+test("a cookie that a neighbouring host has set does not replace a secure session", () => {
+  const planted = signIn("http://localhost", "other", OTHER_KEY);
+  expect(findName(`${planted}; ${signIn("https://quorate.test")}`)).toBe("ops");
 });
 
-test("neither a missing cookie nor one that is signed with another admin's key is a session", async () => {
-  const forged = await signIn("https://quorate.test", "ops", OTHER_KEY);
+test("neither a missing cookie nor one that is signed with another admin's key is a session", () => {
+  const forged = signIn("https://quorate.test", "ops", OTHER_KEY);
   expect([findName(), findName(forged)]).toEqual([undefined, undefined]);
 });
 
