@@ -30,7 +30,7 @@ const CPU_RATIO_MAX = 5;
 const TOLERATED = { chargedPart: 1 / 2, cpuMs: 5, wakingCpuMs: 20, cheapMs: 1 };
 /** Beyond an ordinary token's growth. The caches of tokens and of DNS answers may still be filling, and hold 28 MiB. */
 export const HEAP_BYTES_MAX = 48 * MIB;
-/** A network's quota is 4 MiB in SQLite and 19 MiB in etcd. Each store writes a change about three times. */
+/** A network's quota is 6 MiB in SQLite and 19 MiB in etcd. Each store writes a change about three times. */
 export const WRITTEN_BYTES_MAX = 96 * MIB;
 /** Enough large tokens to overflow the caches, unless they take too many requests to create. */
 const COPIES = { max: 300, requestsMax: 3000, ordinary: 50 };

@@ -189,8 +189,6 @@ const UNLIMITED: Floods = {
 
 /** The statuses with which `--public` rejects custom tokens and zone transfers. */
 const PUBLIC_REJECTIONS: Readonly<Record<string, number>> = {
-  // The large token exceeds a public service's limit before it is complete, so it has no records to export.
-  "service http GET /{token}?zone=a{n}.example.org": 409,
   "service http PUT /v2/keys/flood/{n}/_config/size": 404,
   ...Object.fromEntries(["tcp AXFR", "tcp IXFR", "udp IXFR"].map((it) => [`service ${it}`, RCODE.REFUSED])),
 };

@@ -291,7 +291,7 @@ test("with SQLite, a public service limits a network's rewrites for a minute, an
   const countAccepted = (charge: ReturnType<typeof open>["charge"]): number =>
     Array.from({ length: 100 }, () => charge(large, large)).filter((outcome) => outcome === "ok").length;
   const { charge, clock } = open({ publicHost: "example.com" });
-  expect(countAccepted(charge)).toBe(34);
+  expect(countAccepted(charge)).toBe(53);
   expect([charge(CLUSTER, FOUNDED, true), charge(undefined, CLUSTER, false, OTHER)]).toEqual(["ok", "ok"]);
   clock.now += 60_000;
   expect(countAccepted(charge)).toBeGreaterThan(20);
