@@ -4,7 +4,7 @@
  */
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import type { Facts } from "../attack.ts";
-import type { Flood } from "../floods/flood.ts";
+import { buildHttpFloods, type Flood } from "../floods/flood.ts";
 import type { Intensity } from "../floods/send-flood.ts";
 import { SERVICE_FLOODS } from "../floods/service-floods.ts";
 import type { Cost, Site } from "./site.ts";
@@ -25,15 +25,15 @@ const CPU_RATIO_MAX = 5;
 /**
  * A request above that ratio is only listed if it is charged this part of its cost, and takes no longer than one of the
  * scheduler's turns. A change that wakes waiters may take four, because the write quota also limits how often it can be
- * sent. Cheap requests are left out, because a single garbage collection would decide their ratio.
+ * sent, and a deletion, which ends them all and works only once, twelve. Cheap requests are left out, because a single garbage collection would decide their ratio.
  */
-const TOLERATED = { chargedPart: 1 / 2, cpuMs: 5, wakingCpuMs: 20, cheapMs: 1 };
+const TOLERATED = { chargedPart: 1 / 2, cpuMs: 5, wakingCpuMs: 20, deletingCpuMs: 60, cheapMs: 1 };
 /** Beyond an ordinary token's growth. The caches of tokens and of DNS answers may still be filling, and hold 28 MiB. */
 export const HEAP_BYTES_MAX = 48 * MIB;
 /** A network's quota is 6 MiB in SQLite and 19 MiB in etcd. Each store writes a change about three times. */
 export const WRITTEN_BYTES_MAX = 96 * MIB;
 /** Enough large tokens to overflow the caches, unless they take too many requests to create. */
-const COPIES = { max: 300, requestsMax: 3000, ordinary: 50 };
+const COPIES = { max: 1000, requestsMax: 3000, ordinary: 50 };
 /** The scheduler divides its time differently when many networks wait. */
 const FROM_MANY: Intensity = { connections: 50, networks: 50, depth: 2, requests: 150 };
 const ONE_BY_ONE: Intensity = { connections: 1, depth: 1, requests: 10 };
@@ -57,7 +57,11 @@ function mayWrite(name: string): boolean {
 }
 
 /** A stranger has no admin key. */
-const isForOperator = (name: string): boolean => name.includes(" /admin");
+const isForOperator = ({ route, rejection }: Flood): boolean =>
+  route.includes(" /admin") && rejection !== 401;
+
+/** This only works once, so the catalogue cannot have it, and each measurement needs a new token. */
+const DELETIONS = Object.values(buildHttpFloods("filled-service", "", [["DELETE /{token}"]]));
 
 /** One grown token, and its copies at a site. */
 export class Combinations {
@@ -95,7 +99,11 @@ export class Combinations {
   /** Runs every combination. */
   async checkAll(report: Report): Promise<void> {
     const site = this.#site;
-    const written = await this.measureWrites();
+    // A store writes whole pages, so the smallest token may get the most written for what it is charged.
+    const written = Math.max(
+      await this.measureWrites(),
+      await this.measureWrites(this.#token.createOrdinary),
+    );
     if (written > WRITTEN_BYTES_MAX)
       report(this.#toFault("every request in turn", `still writes after ${formatBinarySize(written)}`));
 
@@ -107,6 +115,7 @@ export class Combinations {
         measure(this.#ordinary),
         measure(this.#large),
         report,
+        getTolerated(flood),
       );
       // A request that costs no more than with an ordinary token has not even read the large one.
       const growth = ratio > 1.5 ? await this.measureHeapGrowth(flood) : 0;
@@ -130,10 +139,27 @@ export class Combinations {
             measure(ordinary),
             measure(large),
             report,
-            mayWrite(name) ? TOLERATED.wakingCpuMs : TOLERATED.cpuMs,
+            getTolerated(flood, mayWrite(name)),
           );
         }
       });
+    await this.#checkDeletion(report);
+  }
+
+  async #checkDeletion(report: Report): Promise<void> {
+    const site = this.#site;
+    for (const deletion of DELETIONS)
+      for (const kind of Object.keys(WAITERS) as (keyof typeof WAITERS)[]) {
+        const measure = (token: Facts) =>
+          site.measureCost(site.aim(deletion, [token]), { ...ONE_BY_ONE, requests: 1 });
+        await compareCosts(
+          `${this.#name}, ${kind}, deletion`,
+          async () => measure(await this.#token.createOrdinary()),
+          () => this.withWaiters(kind, (_, token) => measure(token)),
+          report,
+          TOLERATED.deletingCpuMs,
+        );
+      }
   }
 
   #toFault(request: string, figure: string): Finding {
@@ -152,12 +178,12 @@ export class Combinations {
    * Returns the most bytes that one network can get written before they level off. One request may only write after
    * another has, so this finds the requests that write when they are sent in turn, and then repeats those.
    */
-  async measureWrites(): Promise<number> {
+  async measureWrites(create = this.#token.createLarge): Promise<number> {
     const site = this.#site;
-    const sample = [await this.#token.createLarge()];
+    const sample = [await create()];
     const writers = new Set<Flood>();
     const candidates = TOKEN_FLOODS.filter(
-      ([name, it]) => !isForOperator(name) && it.isOpenEnded !== true && /^(?:http|grpc)$/.test(it.protocol),
+      ([, it]) => !isForOperator(it) && it.isOpenEnded !== true && /^(?:http|grpc)$/.test(it.protocol),
     );
     for (const round of [0, 1])
       for (const [, flood] of candidates) {
@@ -168,7 +194,7 @@ export class Combinations {
     let most = 0;
     // A writer may also end the writes of others, as the last founder does, so the pairs are tried on their own.
     for (const [first, second] of listPairs([...writers])) {
-      const token = [await this.#token.createLarge()];
+      const token = [await create()];
       const aimed = [first, second].map((flood) => site.aim(flood, token));
       const request: Flood["request"] = (victim, n) => (aimed[n % 2] ?? first).request(victim, n);
       most = Math.max(most, await site.measureWrites({ ...first, request }, WRITTEN_BYTES_MAX));
@@ -206,9 +232,16 @@ export async function prepareOtherRequests(site: Site): Promise<(report: Report)
         small,
         () => site.measureCost(flood, FROM_MANY),
         report,
+        getTolerated(flood),
       );
     }
   };
+}
+
+/** Returns the milliseconds up to which an expensive request is only listed, or undefined if it always is. */
+function getTolerated(flood: Flood, wakesWaiters = false): number | undefined {
+  if (isForOperator(flood)) return undefined;
+  return wakesWaiters ? TOLERATED.wakingCpuMs : TOLERATED.cpuMs;
 }
 
 /** Reports a request that costs too much, and returns its ratio. */
@@ -217,15 +250,15 @@ async function compareCosts(
   measureOrdinary: () => Promise<Cost>,
   measureLarge: () => Promise<Cost>,
   report: Report,
-  cpuMsMax = TOLERATED.cpuMs,
+  cpuMsMax: number | undefined,
 ): Promise<number> {
   const ordinary = await measureOrdinary();
   const isExpensive = ({ cpuMs }: Cost): boolean =>
     cpuMs > Math.max(TOLERATED.cheapMs, CPU_RATIO_MAX * ordinary.cpuMs);
   const isFault = (cost: Cost): boolean =>
     isExpensive(cost) &&
-    (cost.cpuMs > cpuMsMax || cost.chargedMs < cost.cpuMs * TOLERATED.chargedPart) &&
-    !isForOperator(combination);
+    (cost.cpuMs > (cpuMsMax ?? 0) || cost.chargedMs < cost.cpuMs * TOLERATED.chargedPart) &&
+    cpuMsMax !== undefined;
   let large = await measureLarge();
   // The first measurement includes the compilation of code that only a large token reaches.
   if (isFault(large)) large = await measureLarge();

@@ -184,6 +184,15 @@ const REPORTED: Recipe<object> = {
   },
 };
 
+/** The service stores the text that was signed, with the fields that it does not know. Many different keys are slow to parse. */
+const PADDED_REPORT = v.object({ report: getFreeFields("report"), unknownKeys: v.array(v.string()) });
+
+const PADDED: Recipe<v.InferOutput<typeof PADDED_REPORT>> = {
+  schema: PADDED_REPORT,
+  create: (stranger, { report, unknownKeys }) =>
+    REPORTED.create(stranger, { ...report, unknown: unknownKeys.map((key) => ({ [key.slice(-4)]: 0 })) }),
+};
+
 const FOUNDED_TOKEN = v.object({
   descriptor: getFreeFields("descriptor"),
   // The service ignores further registrations, instead of rejecting them.
@@ -239,6 +248,7 @@ function defineShape<T>({ schema, create, leaveRoom }: Recipe<T>, growth: Growth
 export const SHAPES = {
   "a report with long lists": defineShape(REPORTED, LISTS_FIRST),
   "a report with long texts": defineShape(REPORTED, TEXTS_FIRST),
+  "a report with unknown fields": defineShape(PADDED, { order: ["list"], hosts: "ipv4" }),
   "signed founders with long lists": defineShape(FOUNDED, LISTS_FIRST),
   "an open token with long lists": defineShape(COMPLETE, LISTS_FIRST),
   "an open token with many proxies": defineShape(CROWDED, { order: ["list"], hosts: "ipv4" }),

@@ -179,7 +179,7 @@ const UNLIMITED: Floods = {
   ),
   ...Object.fromEntries(
     (["udp", "tcp"] as const).flatMap((protocol) =>
-      [...QUESTION_TYPES, "unknown names"].map((type) => [
+      [...QUESTION_TYPES, "unknown names", "missing hosts"].map((type) => [
         `service ${protocol} ${type}`,
         dnsFlood(protocol, type),
       ]),
@@ -213,6 +213,8 @@ function dnsFlood(protocol: "udp" | "tcp", type: string): Flood {
   const isTransfer = type.endsWith("XFR");
   const getQueryName = ({ facts: { domain, zone = "" } }: Victim, n: number): string => {
     if (type === "unknown names") return `_etcd-server._tcp.${String(n).padStart(32, "0")}.${zone}`;
+    // The service has to read the token for these, and never caches the answer.
+    if (type === "missing hosts") return `missing${n}.${domain}`;
     if (isTransfer || type === "SOA" || type === "NS") return zone;
     return type === "SRV" || type === "ANY" ? `_etcd-server._tcp.${domain}` : `${domain}`;
   };
@@ -226,7 +228,7 @@ function dnsFlood(protocol: "udp" | "tcp", type: string): Flood {
       authorities: type === "IXFR" ? [buildSoa(victim)] : [],
     });
   const rejection =
-    type === "unknown names"
+    type === "unknown names" || type === "missing hosts"
       ? RCODE.NXDOMAIN
       : type === "AXFR" && protocol === "udp"
         ? RCODE.FORMERR
