@@ -15,6 +15,8 @@ const QUEUED_MAX = 100_000;
 export interface BatcherOptions<Item, Result> {
   /** The maximum number of batches in flight. */
   readonly inFlightMax: number;
+  /** The maximum number of items in a batch, if it is less than etcd allows. */
+  readonly itemsMax?: number | undefined;
   /** Returns one result for each item, in order. */
   readonly send: (items: readonly Item[]) => Promise<readonly Result[]>;
 }
@@ -61,11 +63,12 @@ export class Batcher<Item, Result> {
   }
 
   #take(): Queued<Item, Result>[] {
+    const { itemsMax = BATCH_ITEMS_MAX } = this.#options;
     let count = 0;
     let total = 0;
     for (const { bytes } of this.#queue) {
       total += bytes;
-      if (count === BATCH_ITEMS_MAX || (count > 0 && total > BATCH_BYTES_MAX)) break;
+      if (count === itemsMax || (count > 0 && total > BATCH_BYTES_MAX)) break;
       count++;
     }
     return this.#queue.splice(0, count);

@@ -9,6 +9,8 @@ import type { StoreLink } from "./store-link.ts";
 import { parseEntry, type TokenEntry } from "./token-entry.ts";
 
 const ENTRY_BYTES = 600;
+/** A batch's tokens are all parsed at once, outside any turn, and a flood of DNS queries can fill every batch with large ones. */
+const DNS_BATCH_ITEMS_MAX = 16;
 
 /** A token's key as it was at `revision`. */
 export interface TokenVersion {
@@ -59,15 +61,16 @@ export class EtcdTokenReader {
       dispose: (_version, token, reason) =>
         reason !== "set" && this.#labels.delete(computeHashedLabel(token)),
     });
-    const lane = (name: ReadLane, inFlightMax: number): Batcher<RangeQuery, RangeResult> =>
+    const lane = (name: ReadLane, inFlightMax: number, itemsMax?: number): Batcher<RangeQuery, RangeResult> =>
       new Batcher(link, {
         inFlightMax,
+        itemsMax,
         send: async (queries) => {
           for (const { key } of queries) this.#unsent.delete(name + key);
           return (await link.readAll(queries)).ranges;
         },
       });
-    this.#lanes = { members: lane("members", 4), dns: lane("dns", 1) };
+    this.#lanes = { members: lane("members", 4), dns: lane("dns", 1, DNS_BATCH_ITEMS_MAX) };
   }
 
   /** Returns a version that includes every change that the watch has delivered. */

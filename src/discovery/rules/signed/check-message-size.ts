@@ -13,6 +13,8 @@ export const SPARE_MEMBERS = 2;
 
 /** An ordinary machine needs 400 characters, and one with long names 1,100. */
 const LENGTH_PER_MACHINE_MAX = 2048;
+/** This leaves room for the fields of a newer version. Unknown fields can be built to take far longer to parse than ours. */
+const UNKNOWN_LENGTH_PER_MACHINE_MAX = 256;
 
 /**
  * Accepts whatever is no larger than a message that the token already has, so that a running cluster keeps reporting after
@@ -31,10 +33,17 @@ export function checkMessageSize(
     const size = measure(envelope);
     if (size <= limit || stored.some((each) => measure(each) >= size)) return;
     const problem = `the ${readAnyMessage(envelope).purpose} has ${size} ${what}, and a public service accepts ${limit}`;
-    rejectRequest("value_malformed", problem, { advice: "give the machines fewer or shorter URLs" });
+    rejectRequest("value_malformed", problem, {
+      advice: "give the machines fewer or shorter URLs, and the same version of quorate as the service",
+    });
   };
   check("peer or client URLs for one machine", countUrls, REPORTED_URLS_MAX);
   check("characters for each machine", measureLengthPerMachine, LENGTH_PER_MACHINE_MAX);
+  check(
+    "characters of unknown fields for each machine",
+    measureUnknownLength,
+    UNKNOWN_LENGTH_PER_MACHINE_MAX,
+  );
   check("checked members or alarms", countHealthEntries, 2 * (maxSize + SPARE_MEMBERS));
 }
 
@@ -46,11 +55,19 @@ function countUrls(envelope: Envelope): number {
   );
 }
 
-/** A report also has room for its settings and its health. */
 function measureLengthPerMachine(envelope: Envelope): number {
+  return Math.ceil(envelope.message.length / countMachines(envelope));
+}
+
+function measureUnknownLength(envelope: Envelope): number {
+  const knownLength = JSON.stringify(readAnyMessage(envelope)).length;
+  return Math.ceil((envelope.message.length - knownLength) / countMachines(envelope));
+}
+
+/** A report also has room for its settings and its health. */
+function countMachines(envelope: Envelope): number {
   const message = readAnyMessage(envelope);
-  const machines = message.purpose === "report" ? message.members.length + SPARE_MEMBERS : 1;
-  return Math.ceil(envelope.message.length / machines);
+  return message.purpose === "report" ? message.members.length + SPARE_MEMBERS : 1;
 }
 
 function countHealthEntries(envelope: Envelope): number {

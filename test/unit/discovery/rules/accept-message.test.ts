@@ -264,13 +264,16 @@ const listUrls = (count: number): string[] =>
   Array.from({ length: count }, (_, at) => `http://10.0.1.${at}:2380`);
 const listAlarms = (count: number) =>
   Array.from({ length: count }, () => ({ member: "a1", type: "NOSPACE" }));
+const listFailures = (count: number) =>
+  Array.from({ length: count }, () => ({ id: "a1", state: "unreachable", error: "e".repeat(300) }) as const);
 const PUBLIC = { isPublic: true, maxSize: 9 };
 
 test.for([
   ["peer URLs", 4, (n: number) => ({ members: [member(1, { peerUrls: listUrls(n) })] })],
   ["client URLs", 4, (n: number) => ({ members: [member(1, { clientUrls: listUrls(n) })] })],
   ["alarms", 22, (n: number) => ({ health: health(NOW, { alarms: listAlarms(n) }) })],
-  ["characters", 5, (n: number) => ({ unknownField: "x".repeat(1100 * n) })],
+  ["unknown fields", 7, (n: number) => ({ unknownField: "x".repeat(100 * n) })],
+  ["characters", 16, (n: number) => ({ health: health(NOW, { members: listFailures(n) }) })],
 ] as const)(
   "a public service limits a report's %s, but not below what the token already has",
   ([, limit, build]) => {

@@ -297,3 +297,9 @@ test("with SQLite, a public service limits a network's rewrites for a minute, an
   expect(countAccepted(charge)).toBeGreaterThan(20);
   expect(countAccepted(open({ trustsClients: true }).charge)).toBe(100);
 });
+
+test("with SQLite, the rewrite of a tiny token counts as a whole page", () => {
+  const { charge } = open({ publicHost: "example.com" });
+  const outcomes = Array.from({ length: 1000 }, () => charge(FOUNDED, FOUNDED));
+  expect(outcomes.indexOf("share_used")).toBe(801);
+});
