@@ -1,5 +1,6 @@
 /** Finds the answer to a question among the records of one part of a zone (RFC 1034 §4.3.2, RFC 4592 §2.2.2). Pure. */
 
+import type { Token } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { TYPE } from "./protocol.ts";
 import { isBelow } from "./zone.ts";
@@ -9,7 +10,9 @@ export interface ZonePart {
   readonly records: readonly RRset[];
   /** Names that exist even without records, in lower case. */
   readonly names: readonly string[];
-  /** When the token with these records expires, in milliseconds since 1970. */
+  /** Absent for the zone's own records. */
+  readonly token?: Token;
+  /** When that token expires, in milliseconds since 1970. */
   readonly expiresAt?: number | undefined;
 }
 

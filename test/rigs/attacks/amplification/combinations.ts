@@ -25,7 +25,8 @@ const CPU_RATIO_MAX = 5;
 /**
  * A request above that ratio is only listed if it is charged this part of its cost, and takes no longer than one of the
  * scheduler's turns. A change that wakes waiters may take four, because the write quota also limits how often it can be
- * sent, and a deletion, which ends them all and works only once, twelve. Cheap requests are left out, because a single garbage collection would decide their ratio.
+ * sent, and a deletion, which ends them all and works only once, twelve.
+ * Cheap requests are left out, because a single garbage collection would decide their ratio.
  */
 const TOLERATED = { chargedPart: 1 / 2, cpuMs: 5, wakingCpuMs: 20, deletingCpuMs: 60, cheapMs: 1 };
 /** Beyond an ordinary token's growth. The caches of tokens and of DNS answers may still be filling, and hold 28 MiB. */

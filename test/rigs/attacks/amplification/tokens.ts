@@ -48,8 +48,9 @@ class Stranger {
 
   /** @throws RejectedError unless the status is 2xx. */
   async send(method: string, path: string, body = ""): Promise<string> {
-    const network = Stranger.#networks++ % 16_384;
-    const localAddress = `127.${128 + (network >> 8)}.${network % 256}.7`;
+    // The floods use the first networks of each /16, and may have used up their quotas.
+    const network = Stranger.#networks++ % 16_000;
+    const localAddress = `127.${128 + (network >> 7)}.${128 + (network % 128)}.7`;
     this.requests++;
     this.bytes += body.length;
     const response = await send(

@@ -381,6 +381,31 @@ describe("the work for a question is bounded", () => {
     expect(responder.stats.bytes).toBe(bytes);
   });
 
+  test.for([false, true])(
+    "after its turn, a query only reads its cluster by token, which etcd need not answer (records cached: %s)",
+    async (isCached) => {
+      const { discovery, responder } = setUp();
+      discovery.create(TOKEN, { size: 2, domain: "a.example.com" });
+      if (isCached) await ask(responder, { name: "a.example.com", type: "TXT" });
+      const lane = new Lane("192.0.2.1");
+      const turn = Promise.withResolvers<void>();
+      vi.spyOn(lane, "takeTurn").mockReturnValue(false);
+      const nextTurn = vi.spyOn(lane, "nextTurn").mockReturnValue(turn.promise);
+      const reply = responder.respond(
+        buildDnsQuery({ name: "m.a.example.com", type: "A" }),
+        TCP,
+        "192.0.2.1",
+        lane,
+      );
+      await expect.poll(() => nextTurn.mock.calls.length).toBe(1);
+      discovery.register(TOKEN, "m=http://10.0.0.1:2380");
+      const readsBefore = discovery.reads.length;
+      turn.resolve();
+      expect(formatReply(await reply)).toContain("10.0.0.1");
+      expect(discovery.reads.slice(readsBefore)).toEqual([`token ${TOKEN}`]);
+    },
+  );
+
   test("after a read, the answer waits for its lane's turn, and is built once for all who wait", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 3);

@@ -99,6 +99,11 @@ export class FakeDiscovery implements ClusterSource {
     this.#notify({ token: before.token, before, after: undefined });
   }
 
+  findLive(token: Token | undefined): Promise<TokenCluster | undefined> {
+    if (token === undefined) return Promise.resolve(undefined);
+    return this.#read(`token ${token}`, () => this.clusters.get(token));
+  }
+
   findByLabel(label: string): Promise<TokenCluster | undefined> {
     return this.#read(`label ${label}`, () =>
       [...this.clusters.values()].find((cluster) => getDnsLabel(cluster) === label),
