@@ -1,11 +1,11 @@
 # The highly available discovery service: HAProxy, three front ends and a store of three members. From the root of a clone:
 #   docker build -f deploy/container/Dockerfile -t quorate .
 #   DISCOVERY_PEM=/path/to/discovery.pem docker compose -f deploy/container/compose-ha.yaml up
-# `quorate docs discovery/high-availability` shows how to create discovery.pem.
+# `quorate docs host/high-availability` shows how to create discovery.pem.
 # The service survives the failure of any one front end or member, but everything runs on one host.
 # TLS ends at HAProxy. Traffic to the front ends and to the store is unencrypted, so keep other containers off their network.
 # On the internet, add --public=discovery.example.com to the front ends, so that strangers cannot fill the registry.
-# They then need more flags, which "Behind a load balancer" in `quorate docs reference/public` lists.
+# They then need more flags, which "Behind a load balancer" in `quorate docs reference/limits` lists.
 name: quorate-ha
 
 # By default, Docker lets a container's log grow until the disk is full.

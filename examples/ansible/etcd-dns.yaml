@@ -1,5 +1,5 @@
 # Publishes the hosts of the group `etcd` in DNS, and sets `etcd_domain` on them, for --discovery-srv.
-# `quorate docs discovery/dns-as-code` explains its variables. With --check, it never edits a live token, but it creates a missing one.
+# `quorate docs bootstrap/dns-as-code` explains its variables. With --check, it never edits a live token, but it creates a missing one.
 # Create a quorate_key for each cluster with `openssl rand -hex 16`. If two clusters share a key, a run for one moves the other's members.
 # Never compute it from a name, with hash or to_uuid, because a stranger could guess it and take over the token.
 - name: Publish the etcd cluster in DNS

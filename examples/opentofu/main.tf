@@ -1,4 +1,4 @@
-# Publishes an etcd cluster's members in DNS. `quorate docs discovery/dns-as-code` explains how to use this module.
+# Publishes an etcd cluster's members in DNS. `quorate docs bootstrap/dns-as-code` explains how to use this module.
 # A plan never edits a live token, but it creates a missing one. The state contains the keys and the token's URL.
 terraform {
   required_providers {

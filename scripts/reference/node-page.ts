@@ -9,7 +9,7 @@ import { buildHelpBlocks } from "./command-page.ts";
 import { code, flagTable, prose, table } from "./markdown.ts";
 
 const INTRODUCTION = `- Each flag has an environment variable: --data-dir is ETCD_DATA_DIR. Giving them different values is an error.
-- A listen URL may have [a host name](compatibility.md#commands-from-older-guides) instead of an IP address.
+- A listen URL may have [a host name](../reference/compatibility.md#commands-from-older-guides) instead of an IP address.
 - Turn a boolean flag off with an equals sign: --pre-vote=false. Write durations as '100ms', '5s' or '1h30m'.
 - Separate list items with commas. If you repeat a flag, only the last value is used, except with --feature-gates.
 - A member that has data keeps its cluster and peer URLs, regardless of the bootstrap and discovery flags.

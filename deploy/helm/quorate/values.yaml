@@ -18,7 +18,7 @@ discovery:
     zone: discovery.internal
     service: { type: ClusterIP, annotations: {} }
   # On the internet, also set env.QUORATE_PUBLIC to the host name, so that strangers cannot fill the registry.
-  # "On the internet" in `quorate docs discovery/containers` has the values that go with it.
+  # "On the internet" in `quorate docs host/containers` has the values that go with it.
   ingress:
     enabled: false
     host: ""

@@ -58,7 +58,7 @@ export class UserProbe {
     this.#logger.warn(
       { urls: this.#plainUrls },
       "anybody who reaches this plain client URL can read and change all data, because users are not enabled; " +
-        "remove the URL, or enable users (see `quorate docs develop/clients clients-without-a-certificate`)",
+        "remove the URL, or enable users (see `quorate docs bootstrap/clients clients-without-a-certificate`)",
     );
     this.#plainUrls = [];
   }

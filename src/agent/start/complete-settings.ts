@@ -172,7 +172,7 @@ function warnOfRequiredCertificates({ member }: AgentSettings, logger: Logger): 
   if (member.derivedTls.client && !member.clientTls.clientCertAuth)
     logger.warn(
       "clients still need a certificate although --client-cert-auth is false, which only stops etcd from taking the user from it; " +
-        "remove the setting, and see `quorate docs develop/clients clients-without-a-certificate`",
+        "remove the setting, and see `quorate docs bootstrap/clients clients-without-a-certificate`",
     );
   if (member.derivedTls.peer && !member.peerTls.clientCertAuth)
     logger.warn(

@@ -21,7 +21,7 @@ not write itself.
 
 The command also prints the certificate's serial number, which a renewal keeps. If the TLS key leaks,
 run the command with --rekey, and add the old serial number to QUORATE_REVOKED on every machine (see
-\`quorate docs develop/clients revoke-a-certificate\`).
+\`quorate docs bootstrap/clients revoke-a-certificate\`).
 
 With --format secret, it writes no file, and prints a Kubernetes TLS Secret with ca.crt, tls.crt and
 tls.key instead. Each run then gives a new TLS key and a new serial number. The Secret's annotations
@@ -178,7 +178,7 @@ function checkProtection(cluster: LocatedCluster): void {
       "not_supported",
       "the cluster serves its clients in plain text, so they need no certificate",
       {
-        advice: `connect to ${urls.join(",")}, or see \`quorate docs cluster/tls\` to encrypt the cluster`,
+        advice: `connect to ${urls.join(",")}, or see \`quorate docs bootstrap/tls\` to encrypt the cluster`,
       },
     );
   if (cluster.protections.length === 0)

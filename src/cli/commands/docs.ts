@@ -24,7 +24,7 @@ const CALLOUT_START = new RegExp(`^> ${CALLOUT_MARKER.source}`);
 export const docs = defineCommand({
   flags: {},
   help: HELP,
-  examples: ["quorate docs cluster/lost-quorum | less", "quorate docs cluster/by-hand add-a-member"],
+  examples: ["quorate docs cluster/lost-quorum | less", "quorate docs bootstrap/by-hand add-a-member"],
   argumentsMax: 2,
   argumentWords: [...getDocuments().keys()].filter((page) => page !== ""),
   async run(_values, [page = "", section]) {

@@ -33,7 +33,7 @@ accepts a revoked certificate, 2 bad usage.
 
 const DAY_MS = 86_400_000;
 const OPEN_TOKEN =
-  "this is the URL of an open token, whose members have no agents; see `quorate docs cluster/by-hand restart-or-upgrade-a-member`";
+  "this is the URL of an open token, whose members have no agents; see `quorate docs bootstrap/by-hand restart-or-upgrade-a-member`";
 
 export const restart = defineCommand({
   flags: {

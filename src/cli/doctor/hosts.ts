@@ -61,7 +61,7 @@ export function assessReach(
   );
   const elsewhere = all.some(({ reach }) => reach === "network");
   const correction = isWaiting
-    ? "if it has already registered, see `quorate docs discovery/tokens remove-a-registration`"
+    ? "if it has already registered, see `quorate docs reference/tokens remove-a-registration`"
     : "if the cluster is running, also run `etcdctl member update ID --peer-urls=URL`";
   return all
     .filter(({ url, reach }) => {

@@ -77,7 +77,7 @@ export class InstalledService {
     const [first] = file === undefined ? [] : parseKeys(file, read(resolveUnitPath(file)));
     if (first !== undefined) return first.key;
     throw new UsageError("the service on this machine has no admin key", {
-      advice: `add one to ${file ?? `a file, and set QUORATE_ADMIN_KEY in ${this.#unit.settings}`} (see \`quorate docs discovery/access\`)`,
+      advice: `add one to ${file ?? `a file, and set QUORATE_ADMIN_KEY in ${this.#unit.settings}`} (see \`quorate docs host/keys\`)`,
     });
   }
 }

@@ -46,7 +46,7 @@ const COMMANDS = {
     start: "start the member; if it exits, run `quorate doctor -- etcd …` with its command line",
     restart: "restart the member",
     forceRestart: "restart the member",
-    replace: "see `quorate docs cluster/by-hand replace-a-failed-member`",
+    replace: "see `quorate docs bootstrap/by-hand replace-a-failed-member`",
     remove: ({ id }: MemberFacts) => `run \`etcdctl member remove ${id}\`, and add a new member`,
     recover: "recover the cluster as described in `quorate docs cluster/lost-quorum`",
   },

@@ -53,7 +53,7 @@ export const SERVE_FLAGS = {
     public: {
       ...text(
         "serve the internet under this name, with ports 443, 80 and 53, a certificate through ACME, safe limits and an " +
-          "admin key. It only changes defaults; see `quorate docs reference/public`",
+          "admin key. It only changes defaults; see `quorate docs reference/limits`",
         "",
         "HOST",
       ),

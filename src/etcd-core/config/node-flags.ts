@@ -1,6 +1,6 @@
 /**
  * Every flag of `quorate node`: those of etcd 3.4.23, 3.5.16, 3.6.14 and 3.7.1. A test compares
- * this table with docs/reference/node.md. Pure.
+ * this table with docs/commands/node.md. Pure.
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 

@@ -19,7 +19,7 @@ const SECTIONS_MIN = 4;
 /** The start of a section in the index. Each section is a chapter of the navigation. */
 const CHAPTER_HEADING = /^## /m;
 /** The pages that people look things up in. All others are guides. */
-const NOT_A_GUIDE = /^(?:reference|internals)\//;
+const NOT_A_GUIDE = /^(?:commands|reference|internals)\//;
 
 const PICTURE_HEADERS = {
   // An SVG file has its own style, and is a document when it is opened directly.

@@ -7,7 +7,7 @@ const FOLDER = join(PACKAGE_FOLDER, "docs");
 
 let documents: ReadonlyMap<string, Buffer> | undefined;
 
-/** Returns the Markdown sources by page name: `cluster/tls` for `cluster/tls.md`, and the empty string for the index. */
+/** Returns the Markdown sources by page name: `bootstrap/tls` for `bootstrap/tls.md`, and the empty string for the index. */
 export function getDocuments(): ReadonlyMap<string, Buffer> {
   documents ??= new Map(
     (existsSync(FOLDER) ? readdirSync(FOLDER, { recursive: true, encoding: "utf8" }) : [])

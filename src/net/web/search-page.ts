@@ -113,7 +113,7 @@ const HITS_MAX = 15;
 const ROWS_PER_PAGE_MAX = 3;
 
 interface SearchEntry extends OutlinePart {
-  /** The page's name, such as `cluster/tls`. */
+  /** The page's name, such as `bootstrap/tls`. */
   readonly page: string;
   readonly pageTitle: string;
 }
@@ -194,7 +194,7 @@ function computeWeight({ page, title, depth, terms }: SearchHit, query: string):
   const covered = wanted.filter((term) => terms.has(term)).length / Math.max(wanted.length, 1);
   let kind = 1;
   if (page.startsWith("internals/")) kind = 0.4;
-  else if (page.startsWith("reference/")) kind = 0.7;
+  else if (/^(?:commands|reference)\//.test(page)) kind = 0.7;
   // The library favours short texts, so table rows are demoted unless the query names them. "backup" should find the
   // guide, and only "--backup" the flag.
   const isNamed = covered === 1 && (!/^-|_/.test(title) || /[-_]/.test(query));

@@ -1,4 +1,4 @@
-/** The JSON gateway with client certificates and authentication, as docs/reference/client-errors.md describes it. */
+/** The JSON gateway with client certificates and authentication, as docs/troubleshoot/client-errors.md describes it. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -7,7 +7,7 @@ import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
-const ERRORS = readFileSync(join(import.meta.dirname, "../../../docs/reference/client-errors.md"), "utf8");
+const ERRORS = readFileSync(join(import.meta.dirname, "../../../docs/troubleshoot/client-errors.md"), "utf8");
 
 test.for([...ETCDS, ["a quorate node", quorateNode] as const])(
   "with authentication, the gateway of %s takes a token only with a certificate that has no common name",

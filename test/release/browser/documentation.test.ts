@@ -62,11 +62,11 @@ test("every documentation page is reachable, and every link, anchor and picture 
 
 test.for([
   ["the index", ""],
-  ["a guide", "discovery/tokens"],
-  ["a guide with a picture and tables", "discovery/how-it-works"],
+  ["a guide", "reference/tokens"],
+  ["a guide with a picture and tables", "start/how-it-works"],
   ["a guide with warnings", "cluster/production"],
-  ["a guide with a note and a tip", "discovery/access"],
-  ["a command's reference", "reference/serve"],
+  ["a guide with a note and a tip", "host/keys"],
+  ["a command's reference", "commands/serve"],
   ["a search with results", "search?q=token"],
   ["a search without results", "search?q=xyzzyxyzzy"],
   ["the 404 page", "no/such/page"],
@@ -75,7 +75,7 @@ test.for([
 });
 
 test("on a phone, the keyboard alone searches for a flag and reaches its whole description", async (context) => {
-  const page = await visit(context, `${service.url}/docs/cluster/tls`, {
+  const page = await visit(context, `${service.url}/docs/bootstrap/tls`, {
     viewport: SMALL,
     javaScriptEnabled: false,
   });
@@ -91,7 +91,7 @@ test("on a phone, the keyboard alone searches for a flag and reaches its whole d
 });
 
 test("a Copy button takes a session's commands without prompts and output, and any other block whole", async (context) => {
-  const page = await visit(context, `${service.url}/docs/discovery/production`, {
+  const page = await visit(context, `${service.url}/docs/host/public`, {
     permissions: ["clipboard-read"],
   });
   const copy = async (hasText: string): Promise<string> => {
@@ -116,7 +116,7 @@ const HIDDEN_COMMANDS = `[...document.querySelectorAll("kbd")].filter((command) 
 }).map(({ textContent }) => textContent)`;
 
 test("on a desktop, long commands are shown in full and clear of the Copy button", async (context) => {
-  const page = await visit(context, `${service.url}/docs/discovery/bootstrap-etcd`, {
+  const page = await visit(context, `${service.url}/docs/bootstrap/token`, {
     viewport: { width: 1000, height: 800 },
   });
   expect(await page.locator("kbd").count()).toBeGreaterThan(5);

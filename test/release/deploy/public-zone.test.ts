@@ -1,5 +1,5 @@
 /**
- * The zone of `quorate serve --public`, delegated as docs/discovery/production.md says, and seen by other people's
+ * The zone of `quorate serve --public`, delegated as docs/host/public.md says, and seen by other people's
  * programs. BIND is the root of a namespace that has no route to the outside.
  */
 import { writeFileSync } from "node:fs";

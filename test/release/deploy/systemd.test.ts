@@ -42,7 +42,7 @@ test("systemd verifies the units, and rates their exposure as low", async (conte
   }
 });
 
-// The commands of docs/discovery/high-availability.md run etcd and the front ends with the settings beside this file.
+// The commands of docs/host/high-availability.md run etcd and the front ends with the settings beside this file.
 test("systemd verifies the drop-in for etcd's unit", async (context) => {
   const [lab, analyze] = openLab(context, findProgram("systemd-analyze"));
   const unit = join(lab.dir, "etcd.service");

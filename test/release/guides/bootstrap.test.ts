@@ -8,7 +8,7 @@ import { expect, test } from "vitest";
 import { etcd36, etcd37, requireFound } from "#test/support/lab/binaries.ts";
 import { typeDocument } from "#test/support/lab/typist.ts";
 
-const PAGE = readFileSync(join(import.meta.dirname, "../../../docs/discovery/bootstrap-etcd.md"), "utf8");
+const PAGE = readFileSync(join(import.meta.dirname, "../../../docs/bootstrap/token.md"), "utf8");
 const FIRST_STEPS = PAGE.slice(0, PAGE.indexOf("\n## With DNS SRV\n"));
 
 const ON_A_LAN = FIRST_STEPS.replace(/--listen-http .*/, "--listen-http http://10.0.1.12:8087 \\").replaceAll(

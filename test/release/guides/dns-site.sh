@@ -1,4 +1,4 @@
-# The site of docs/discovery/dns-members.md, which sources this file in its shell: a discovery service behind a caching
+# The site of docs/bootstrap/dns-members.md, which sources this file in its shell: a discovery service behind a caching
 # resolver, and a client that keeps writing. Each member gets a network namespace, because etcd checks a peer's
 # certificate against the source address of its connection.
 mount -t tmpfs none /run

@@ -15,7 +15,7 @@ import { extractCommands } from "#test/support/lab/typed.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const README = readFileSync(join(ROOT, "README.md"), "utf8");
-const TUTORIAL = readFileSync(join(ROOT, "docs/discovery/tutorial.md"), "utf8");
+const TUTORIAL = readFileSync(join(ROOT, "docs/start/tutorial.md"), "utf8");
 /** A block of commands, and the block of output that follows it. */
 const STEP = /^```sh\n([^]*?)^```\n(?:\n```text\n([^]*?)^```)?/gm;
 

@@ -14,7 +14,7 @@ import { typeStrictly } from "#test/support/lab/typist.ts";
 const ROOT = join(import.meta.dirname, "../../..");
 export const PREVIOUS_RELEASE = join(ROOT, ".cache/previous-release");
 const PREVIOUS = join(PREVIOUS_RELEASE, "release");
-export const INSTALL_PAGE = "docs/discovery/install.md";
+export const INSTALL_PAGE = "docs/start/install.md";
 const INTERNET = requireBoth(findProgram("pebble", ["/usr/bin"]), findProgram("unbound", ["/usr/sbin"]));
 const NEWEST_ETCD = [etcd37, etcd36].find((each) => each.type === "found")?.value.etcd;
 const ETCD_MOUNT = NEWEST_ETCD === undefined ? {} : { etcd: dirname(NEWEST_ETCD) };

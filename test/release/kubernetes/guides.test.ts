@@ -134,7 +134,7 @@ test("pods boot from SRV records, and store the tokens of the chart's front ends
   const loaded = `$(ctr -n k8s.io images list -q | grep /quorate:${TAG})`;
   await run(node, `ctr -n k8s.io images tag ${loaded} registry.example.com/quorate:${VERSION}`);
   await type(node, readSession("docs/cluster/kubernetes.md"));
-  await type(node, readSession("docs/discovery/containers.md"));
+  await type(node, readSession("docs/host/containers.md"));
   await expectTokenInDns(node);
 
   // A member that restarts on its volume does not wait until all three have DNS records.

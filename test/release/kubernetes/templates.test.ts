@@ -117,7 +117,7 @@ test("the labels by which Prometheus selects its objects win over the common lab
 });
 
 test("the guide's values for the internet keep the zone and the URL, and give Prometheus the admin key", async (context) => {
-  const guide = readFileSync(join(DEPLOY, "../docs/discovery/containers.md"), "utf8");
+  const guide = readFileSync(join(DEPLOY, "../docs/host/containers.md"), "utf8");
   const values = parse(/^# public\.yaml\n([^`]+)/m.exec(guide)?.[1] ?? "") as { podMonitor: object };
   const podMonitor = { ...values.podMonitor, enabled: true };
   const manifests = await render(context, { ...values, mode: "discovery", podMonitor });

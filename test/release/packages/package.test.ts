@@ -82,7 +82,7 @@ test("a package installs in an empty folder, serves under Node 22 and 24, and ru
     await service.waitForOutput(/ready to serve discovery requests/);
     expect(await lab.ok("curl", ["-s", `${url}/new?size=3`])).toMatch(new RegExp(`^${url}/[0-9a-f]{32}$`));
     expect(await lab.ok("curl", ["-s", `${url}/docs/search?q=token`])).toContain("<mark>");
-    expect(await lab.ok("curl", ["-s", `${url}/docs/discovery/how-it-works`])).toContain(
+    expect(await lab.ok("curl", ["-s", `${url}/docs/start/how-it-works`])).toContain(
       '<img src="../../docs/images/',
     );
     await service.stop();

@@ -5,10 +5,10 @@ import { parseConsoleBlock } from "#net/web/console-block.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 /** This page needs a terminal, so `up.test.ts` runs its commands. */
-export const TERMINAL_PAGE = "docs/develop/local-cluster.md";
+export const TERMINAL_PAGE = "docs/start/local-cluster.md";
 /** From this heading on, `up-signed.test.ts` runs the page's commands. */
 export const SIGNED_HEADING = "## Watch a cluster heal itself";
-const CLUSTER_PAGE = "docs/cluster/by-hand.md";
+const CLUSTER_PAGE = "docs/bootstrap/by-hand.md";
 const CLUSTER_READY = "<!-- test: cluster ready -->";
 /** A session that needs more than a shell names the site on which it runs. The tests of that site run its commands. */
 const SITES = ["server", "machines", "kubelet", "workstation"] as const;

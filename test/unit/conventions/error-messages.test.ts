@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { extractCommands } from "#test/support/lab/typed.ts";
 import { projectFiles, read } from "./support/files.ts";
 
-const pages = projectFiles.filter((file) => /^docs\/reference\/(?:\w+-)?errors\.md$/.test(file));
+const pages = projectFiles.filter((file) => /^docs\/troubleshoot\/\w+-errors\.md$/.test(file));
 const messages = pages.flatMap((page) => read(page).match(/(?<=^### `).+(?=`$)/gm) ?? []);
 const sources = projectFiles.filter((file) => /^src\/.*\.ts$/.test(file));
 const isDoctor = (file: string): boolean => file.startsWith("src/cli/doctor/");

@@ -20,7 +20,7 @@ const FLAGS = { Output: { json: boolean("print JSON") }, ...SERVICE_FLAGS };
 const LIST_FLAGS = { ...SETTING_FLAGS, "client-scheme": CLIENT_SCHEME_FLAG };
 
 const SHARED_HELP = `The command only changes DNS, and prints the steps that go with it. For the whole procedure, see
-\`quorate docs discovery/dns-members\`.
+\`quorate docs bootstrap/dns-members\`.
 
 The token's URL is enough, unless the token has an owner key. In that case, put that key or an admin
 key in --access-key-file, and name the service with --server.
@@ -107,7 +107,7 @@ Creates the token again with these members, so that its cluster gets the same DN
 settings that it had, too. The command needs an admin key, and never replaces a live token.
 
 If the service has lost a token that was created with an idempotency key, its owner can get it back
-without you, by repeating that request. See \`quorate docs discovery/dns-as-code\`.
+without you, by repeating that request. See \`quorate docs bootstrap/dns-as-code\`.
 `,
   examples: ['quorate token restore "$URL" infra0=http://10.0.1.10:2380 --access-key-file admin.key'],
   argumentWords: [],

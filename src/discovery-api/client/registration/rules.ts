@@ -13,7 +13,7 @@ interface Registration {
   readonly value: string;
 }
 
-export const SEE_REPLACEMENT = "see `quorate docs cluster/by-hand replace-a-failed-member`";
+export const SEE_REPLACEMENT = "see `quorate docs bootstrap/by-hand replace-a-failed-member`";
 export const SEE_START_OVER = "see `quorate docs troubleshoot/doctor start-over`";
 
 /**

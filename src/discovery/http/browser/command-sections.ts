@@ -51,7 +51,7 @@ function renderTlsNotices(cluster: TokenCluster, root: string): Markup {
   const plain = Object.entries({ peer: getPeerScheme(cluster), client: getClientScheme(cluster) })
     .filter(([, scheme]) => scheme === "http")
     .map(([side]) => side);
-  const certificates = html`<p class="hint" id="certificates">These commands need <a href="${root}docs/cluster/tls#create-certificates">certificates</a> that are valid for each host name and address in them. Change the file names to match yours.</p>`;
+  const certificates = html`<p class="hint" id="certificates">These commands need <a href="${root}docs/bootstrap/tls#create-certificates">certificates</a> that are valid for each host name and address in them. Change the file names to match yours.</p>`;
   if (plain.length === 0) return certificates;
   const isAllPlain = plain.length === 2;
   return html`<p class="hint" id="unencrypted">With these commands, ${isAllPlain ? "all" : plain} traffic is <b>unencrypted</b>, and anyone who reaches a member can read and change its keys. <a href="${root}docs/cluster/production">A production cluster</a> has mutual TLS.</p>${isAllPlain ? "" : certificates}`;

@@ -72,8 +72,8 @@ ${renderTokenForm(root, options, from, rejected)}
 ${renderShellCommand(options, base, from)}
 </section>
 ${guideLinks(root, [
-  ["Bootstrap etcd", "With a token or DNS SRV", "discovery/bootstrap-etcd"],
-  ["Host this service", "TLS, DNS and backups", "discovery/production"],
+  ["Bootstrap etcd", "With a token or DNS SRV", "bootstrap/token"],
+  ["Host this service", "TLS, DNS and backups", "host/public"],
   ["Troubleshoot", "When a cluster does not form", "troubleshoot/doctor"],
 ])}
 ${renderAboutSection(options)}`,
@@ -116,7 +116,7 @@ export function renderMissingTokenPage(
     title,
     main: html`${verdict("neutral", title, detail)}
 <p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If it booted with <code>--discovery-srv</code>, its members can no longer find each other, and you have to <a href="${root}docs/troubleshoot/doctor#the-members-dns-names-are-gone">repair it</a>.</p>
-<p>If a member of a running cluster has lost its data, <a href="${root}docs/cluster/by-hand#replace-a-failed-member">replace that member</a>, because a new token would start an empty cluster.</p>
+<p>If a member of a running cluster has lost its data, <a href="${root}docs/bootstrap/by-hand#replace-a-failed-member">replace that member</a>, because a new token would start an empty cluster.</p>
 <p>For a new cluster, create a new token and start every member with it.</p>
 ${renderTokenForm(root, options, "size")}`,
   };

@@ -39,7 +39,7 @@ export function checkCertificate(
   renewal: { readonly at: number; readonly error: string } | undefined,
   now: number,
 ): ServiceCheck {
-  const link: Link = ["Certificate", "docs/discovery/production#if-it-fails"];
+  const link: Link = ["Certificate", "docs/host/public#if-it-fails"];
   const failures = renewal?.error ? [`the last order failed: ${renewal.error}`] : [];
   if (certificate === undefined && renewal === undefined)
     return {
@@ -79,7 +79,7 @@ export function checkDelegation(
   isPublic: boolean,
   now: number,
 ): ServiceCheck {
-  const link: Link = ["DNS delegation", "docs/discovery/production#delegate-dns"];
+  const link: Link = ["DNS delegation", "docs/host/public#delegate-dns"];
   if (typeof zones === "string") return { link, tone: "neutral", summary: zones };
   if (zones === undefined)
     return { link, tone: "pending", summary: html`Asking the name servers. <a href="">Reload</a>` };
@@ -104,7 +104,7 @@ export function checkBackup(
   expectedSince: number | undefined,
   now: number,
 ): ServiceCheck {
-  const link: Link = ["Backup", "docs/discovery/production#back-up"];
+  const link: Link = ["Backup", "docs/host/public#back-up"];
   const summary = lastAt === undefined ? "None recorded" : html`Last taken ${renderTimeAgo(lastAt, now)}`;
   if (lastAt !== undefined && now - lastAt <= BACKUP_AGE_MS_MAX) return { link, tone: "good", summary };
   if (expectedSince === undefined) return { link, tone: "neutral", summary };
@@ -138,7 +138,7 @@ export function checkStorage(storage: StorageState): ServiceCheck {
  * @param peers Undefined if the store has only one front end.
  */
 export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): ServiceCheck {
-  const link: Link = ["Front ends", "docs/discovery/high-availability#operate-it"];
+  const link: Link = ["Front ends", "docs/host/high-availability#operate-it"];
   if (peers === undefined)
     return { link, tone: "neutral", summary: "Only this one, with the registry in SQLite" };
   if (peers.length === 0)

@@ -220,6 +220,6 @@ export function renderDisabledPage(root: string): PageContent {
     title,
     main: html`${verdict("neutral", title, "This service has none, so nobody can sign in.")}
 <section><h2>1. Create a key file on the server</h2>${copyable('(umask 077; echo "ops $(head -c 24 /dev/urandom | base64)" > admin.keys)', "Copy the command that creates a key file")}</section>
-<section><h2>2. Restart the service with the file</h2><p>Add <code>--admin-key admin.keys</code> to its flags, and reload this page. For the packaged service, follow <a href="${root}docs/discovery/access#create-keys">Create keys</a>.</p></section>`,
+<section><h2>2. Restart the service with the file</h2><p>Add <code>--admin-key admin.keys</code> to its flags, and reload this page. For the packaged service, follow <a href="${root}docs/host/keys#create-keys">Create keys</a>.</p></section>`,
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Every program against every way to bootstrap, each with a fourth machine and a restart. Users find the same table in
- * docs/reference/discovery-versions.md, so change both together.
+ * docs/reference/etcd-versions.md, so change both together.
  */
 import assert from "node:assert/strict";
 import { test } from "vitest";

@@ -21,7 +21,7 @@ const NODES = systemNode.type === "found" ? [OWN_NODE, systemNode.value] : [OWN_
 const VERSION = /^quorate \d\S+$/m;
 const TOO_OLD = "quorate needs Node 22.21 or newer";
 
-const PAGE = readFileSync(join(ROOT, "docs/develop/testing.md"), "utf8");
+const PAGE = readFileSync(join(ROOT, "docs/start/testing.md"), "utf8");
 const JEST_EXAMPLE = /^\/\/ greeting\.test\.js\n[^]*?(?=^```)/m.exec(PAGE)?.[0] ?? "";
 
 /** Jest replaces the timers on request, and always gives a test its own `Error` and other globals. */

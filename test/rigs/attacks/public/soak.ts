@@ -445,7 +445,7 @@ class PublicSoak {
       this.#fail("the attack did not fill the registry; lower --storage-limit");
   }
 
-  /** Follows "Clean up after an attack" in docs/reference/public.md, for attackers that stay below the limits. */
+  /** Follows "Clean up after an attack" in docs/reference/limits.md, for attackers that stay below the limits. */
   async #cleanUp(): Promise<void> {
     const unusedUrl = await this.#users.createToken();
     const { networks } = await this.#site.readStorage();

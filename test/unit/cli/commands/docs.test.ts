@@ -3,9 +3,9 @@ import { renderDocsPage } from "#cli/commands/docs.ts";
 import { getDocuments } from "#net/web/documents.ts";
 
 test("a section ends at the next heading of its level, not at a comment in its code", async () => {
-  const text = await renderDocsPage("cluster/by-hand", "run-under-systemd");
+  const text = await renderDocsPage("bootstrap/by-hand", "run-under-systemd");
   expect(text.match(/^#+ .*/gm)).toEqual(["## Run under systemd", "# node.env", "### Back up every day"]);
-  const earlier = await renderDocsPage("cluster/by-hand", "start-three-members");
+  const earlier = await renderDocsPage("bootstrap/by-hand", "start-three-members");
   expect(earlier.match(/^#+ .*/gm)).toEqual(["## Start three members"]);
 });
 
@@ -28,7 +28,7 @@ test("no page is printed with a test's comment, a callout's marker or a relative
 test.each([
   ["lost-quorum", undefined, "did you mean cluster/lost-quorum?"],
   ["../package", undefined, "`quorate docs` lists the pages"],
-  ["cluster/by-hand", "add", ", add-a-member"],
+  ["bootstrap/by-hand", "add", ", add-a-member"],
 ])("the unknown page or section %s %s is rejected with a hint", async (page, section, hint) => {
   await expect(renderDocsPage(page, section)).rejects.toThrow(hint);
 });

@@ -95,7 +95,7 @@ test("a node whose files are replaced keeps working, and runs no code of the new
   // The health check fails if its read takes more than a second.
   await expect.poll(() => request(`${url}/health`)).toMatch(/^200 /);
   await expectFullService(url);
-  for (const path of ["reference/node", "search?q=token", "images/bench-new.svg"])
+  for (const path of ["commands/node", "search?q=token", "images/bench-new.svg"])
     expect(await request(`${url}/ui/docs/${path}`)).toMatch(/^200 /);
 });
 
@@ -117,5 +117,5 @@ test("a service and a waiting node whose files are removed form a cluster and ke
   await startNode([discovery, "--name=last"]);
   await expect.poll(() => request(`${waiting.url}/health`)).toMatch(/^200 /);
   await expectFullService(waiting.url);
-  expect(await request(`${waiting.url}/ui/docs/reference/node`)).toMatch(NEEDS_RESTART);
+  expect(await request(`${waiting.url}/ui/docs/commands/node`)).toMatch(NEEDS_RESTART);
 });

@@ -40,7 +40,7 @@ test("--public sets the ports, names and limits of a public service", () => {
 });
 
 test("the flags that the reference gives for an existing service keep its zone, addresses and custom tokens", () => {
-  const page = readFileSync(join(import.meta.dirname, "../../../../docs/reference/public.md"), "utf8");
+  const page = readFileSync(join(import.meta.dirname, "../../../../docs/reference/limits.md"), "utf8");
   const table = /^\| To keep .*?\n\n/ms.exec(page)?.[0] ?? "";
   // A flag that the table shows without a value depends on the installation, except for the boolean one.
   const flags = table.match(/(?<=`)(?:--[\w-]+ [^`]+|--allow-custom-tokens)(?=`)/g) ?? [];

@@ -64,7 +64,7 @@ const GUIDES = ["Discovery service", "Run a cluster", "Develop", "Troubleshoot"]
 
 test.for([
   ["", GUIDES],
-  ["reference/errors", GUIDES],
+  ["troubleshoot/quorate-errors", GUIDES],
   ["internals/node", ["Internals"]],
 ] as const)("the navigation of the page %j unfolds only %j", async ([name, chapters]) => {
   const text = await (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();

@@ -21,14 +21,14 @@ function spyOnBuilds() {
 }
 
 test.for([
-  ["--discovery-srv", /^reference\/node#:--discovery-srv$/],
-  ["--storage-li", /^reference\/serve#:--storage-limit$/],
-  ["QUORATE_TOKEN_TTL", /^reference\/serve#:--token-ttl$/],
+  ["--discovery-srv", /^commands\/node#:--discovery-srv$/],
+  ["--storage-li", /^commands\/serve#:--storage-limit$/],
+  ["QUORATE_TOKEN_TTL", /^commands\/serve#:--token-ttl$/],
   ["backup", /^cluster\/backup/],
   ["proxies", /^reference\/proxy$/],
   ["kuberntes", /kubernetes/],
-  ["how do I add a member?", /^cluster\/by-hand#add-a-member$/],
-  ["what is a front end", /^discovery\/how-it-works#:front-end$/],
+  ["how do I add a member?", /^bootstrap\/by-hand#add-a-member$/],
+  ["what is a front end", /^start\/how-it-works#:front-end$/],
   ["listen tcp 127.0.0.1:2380: bind: address already in use", /#bind-address-already-in-use$/],
   [
     '{"level":"warn","ts":"2026-12-26T03:12:44.120Z","caller":"rafthttp/http.go:413","msg":"request cluster ID mismatch"}',

@@ -67,7 +67,7 @@ test("doctor names the proxies, and accepts a node that will become one", () => 
 
 test.each([
   ["complete", "2", "`etcdctl member update ID --peer-urls=URL`"],
-  ["incomplete", "3", "`quorate docs discovery/tokens remove-a-registration`"],
+  ["incomplete", "3", "`quorate docs reference/tokens remove-a-registration`"],
 ])("a wrong address in a token that is %s is corrected without a new token", (_state, size, step) => {
   const values = ["a=http://0.0.0.0:1", "b=http://10.0.0.2:1"];
   const [finding] = assessToken("", { type: "found", size, values }, undefined).findings;
@@ -82,7 +82,7 @@ test("a member with data and an incomplete token is never told to give up its da
   });
   expect(findings.map(({ code }) => code)).toEqual(["data_dir_old", "token_incomplete"]);
   for (const { fix } of findings) {
-    expect(fix).toContain("`quorate docs cluster/by-hand replace-a-failed-member`");
+    expect(fix).toContain("`quorate docs bootstrap/by-hand replace-a-failed-member`");
     expect(fix).not.toContain("`mv ");
   }
 });
