@@ -55,7 +55,7 @@ export const node: Command = {
   help: HELP,
   examples: [
     "# Run a cluster of one on localhost:2379\nquorate node",
-    '# Form a cluster: run this on each machine, with its own name and address\nquorate node --name infra1 --discovery "${URL:?}" \\\n  --listen-peer-urls http://10.0.1.11:2380 --initial-advertise-peer-urls http://10.0.1.11:2380 \\\n  --listen-client-urls http://10.0.1.11:2379 --advertise-client-urls http://10.0.1.11:2379',
+    '# Form a cluster: run this on each machine, with its own name and address\nquorate node --name infra1 --discovery "${URL:?}" \\\n  --listen-peer-urls http://10.0.1.11:2380 --listen-client-urls http://10.0.1.11:2379',
   ],
   argumentWords: [],
   // A getter, because only the help needs this table, and a start should not build it.

@@ -88,7 +88,10 @@ const GROUPS = {
     "raft-write-timeout": goDuration("write timeout for peer connections; at least 5s", "5s"),
   },
   Clustering: {
-    "initial-advertise-peer-urls": goUrls("peer URLs to advertise to other members", DEFAULT_PEER_URL),
+    "initial-advertise-peer-urls": goUrls(
+      "peer URLs to advertise to other members; follows --listen-peer-urls if that names one address",
+      DEFAULT_PEER_URL,
+    ),
     "initial-cluster": text(
       "names and peer URLs of the initial members",
       `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`,
@@ -100,7 +103,10 @@ const GROUPS = {
       "new",
     ),
     "initial-cluster-token": text("name that distinguishes clusters with the same peer URLs", "etcd-cluster"),
-    "advertise-client-urls": goUrls("URLs to advertise to clients", DEFAULT_CLIENT_URL),
+    "advertise-client-urls": goUrls(
+      "URLs to advertise to clients; follows --listen-client-urls if that names one address",
+      DEFAULT_CLIENT_URL,
+    ),
     discovery: text("discovery URL, as printed by `quorate new`", "", "URL"),
     "discovery-fallback": {
       ...FALLBACK_FLAG,

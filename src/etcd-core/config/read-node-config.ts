@@ -15,6 +15,7 @@ import { joinHostPort } from "#lib/host-port.ts";
 import { LOG_THRESHOLDS } from "#lib/log/log-entry.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { FLAG_WARNINGS, MSG } from "#lib/log/log-messages.ts";
+import { advertiseListenUrls, namesOneAddress } from "./advertise-listen-urls.ts";
 import { checkNoAgentFlags, checkNoAgentVariables, checkNotJoinUrl } from "./agent-only.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { buildDiscoveryV3Config } from "./discovery-v3.ts";
@@ -114,7 +115,7 @@ export function readNodeConfig(
   for (const note of notes) log(note);
   const cleared = clearDefaultInitialCluster(resolveSettings(given), given.has("initial-cluster"));
   const settings = validateSettings(withMinimumTimeouts(cleared, early), given, rules, early);
-  checkAdvertised(settings, given);
+  checkAdvertised(settings, given, rules);
   reportEmptyDiscovery(given, environment, early);
   return { type: "run", config: buildNodeConfig(settings, NO_FILE, early, defaultHost) };
 }
@@ -129,6 +130,7 @@ export function readConfigFile(file: string): string {
   }
 }
 
+/** Checks the settings, and returns them with the defaults that depend on other settings. */
 function validateSettings(
   settings: NodeSettings,
   given: GivenFlags,
@@ -139,7 +141,7 @@ function validateSettings(
   reportUnsupported(given, early);
   reportFormerNames(settings, given, early);
   reportIneffectiveGates(settings, early);
-  return settings;
+  return rules === "quorate" ? advertiseListenUrls(settings, given) : settings;
 }
 
 /**
@@ -157,7 +159,8 @@ function clearDefaultInitialCluster(settings: NodeSettings, initialClusterGiven:
   return discovers && !initialClusterGiven && isDefault ? { ...settings, initialCluster: "" } : settings;
 }
 
-function checkAdvertised(settings: NodeSettings, given: GivenFlags): void {
+function checkAdvertised(settings: NodeSettings, given: GivenFlags, rules: SettingRules): void {
+  if (rules === "quorate" && namesOneAddress(settings.listenClientUrls)) return;
   const mayBeProxy =
     settings.proxy !== "off" ||
     (settings.discovery !== "" && settings.discoveryFallback === "proxy") ||

@@ -95,6 +95,55 @@ describe("derived settings", () => {
     },
   );
 
+  test.for(["http://10.0.1.11", "http://[2001:db8::1]", "http://infra1.example.com"])(
+    "a node that listens only on %s advertises its listen URLs",
+    (origin) => {
+      const listen = [`--listen-peer-urls=${origin}:12380`, `--listen-client-urls=${origin}:12379`];
+      expect(config(...listen)).toMatchObject({
+        advertisePeerUrls: [`${origin}:12380`],
+        advertiseClientUrls: [`${origin}:12379`],
+        initialCluster: `default=${origin}:12380`,
+      });
+      expect(config(...listen, "--name=a").initialCluster).toBe(`a=${origin}:12380`);
+      expect(config(...listen, "--discovery=http://d/t").initialCluster).toBe("");
+    },
+  );
+
+  test("advertised URLs and an initial cluster that are given win over the listen URLs", () => {
+    const listen = "--listen-peer-urls=http://10.0.1.11:1";
+    const advertised = { ETCD_INITIAL_ADVERTISE_PEER_URLS: "http://localhost:2380" };
+    expect(read([listen], advertised).config.advertisePeerUrls).toEqual(["http://localhost:2380"]);
+    expect(config(listen, "--initial-cluster=a=http://h:1").initialCluster).toBe("a=http://h:1");
+  });
+
+  test.for([
+    "http://0.0.0.0:1",
+    "http://[::]:1",
+    "http://[0::0]:1",
+    "http://127.0.0.1:0",
+    "http://10.0.1.11:1,http://127.0.0.1:1",
+    "unix://socket:1",
+  ])("a node does not guess what to advertise for %s", (urls) => {
+    expect(config(`--listen-peer-urls=${urls}`).advertisePeerUrls).toEqual(["http://localhost:2380"]);
+    expect(() => config(`--listen-client-urls=${urls}`)).toThrow("--advertise-client-urls is required");
+  });
+
+  test("the settings of real etcd never advertise the listen URLs", () => {
+    const readAsEtcd = (flag: string) =>
+      readNodeConfig(
+        [flag],
+        {},
+        createLogger("error", () => {}),
+        undefined,
+        undefined,
+        "etcd",
+      );
+    expect(readAsEtcd("--listen-peer-urls=http://10.0.1.11:1")).toMatchObject({
+      config: { advertisePeerUrls: ["http://localhost:2380"] },
+    });
+    expect(() => readAsEtcd("--listen-client-urls=http://10.0.1.11:1")).toThrow("is required");
+  });
+
   test("a node that listens on 0.0.0.0 advertises the machine's address", () => {
     const listen = ["--listen-peer-urls=http://0.0.0.0:1", "--listen-client-urls=http://0.0.0.0:2"];
     const { config: found } = read(
@@ -184,9 +233,10 @@ describe("the config file", () => {
   });
 
   test("needs no advertised client URLs", () => {
-    expect(
-      read([`--config-file=${file("listen-client-urls: http://127.0.0.1:1")}`]).config.advertiseClientUrls,
-    ).toEqual(["http://localhost:2379"]);
+    const advertise = (listen: string) =>
+      read([`--config-file=${file(`listen-client-urls: ${listen}`)}`]).config.advertiseClientUrls;
+    expect(advertise("http://127.0.0.1:1")).toEqual(["http://127.0.0.1:1"]);
+    expect(advertise("http://127.0.0.1:1,http://10.0.1.11:1")).toEqual(["http://localhost:2379"]);
   });
 
   test("is named in the error if it does not exist", () => {
