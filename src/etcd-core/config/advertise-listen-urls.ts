@@ -2,7 +2,6 @@
  * Lets a node advertise the URLs that it listens on, so that it needs two URL flags instead of four. etcd advertises
  * `localhost` and its default ports instead, wherever it listens. Pure.
  */
-import { isIP } from "node:net";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
 import { DEFAULT_NAME, DEFAULT_PEER_URL, type NodeSettings } from "./node-flags.ts";
@@ -29,6 +28,6 @@ export function advertiseListenUrls(settings: NodeSettings, given: GivenFlags): 
  * several hosts, one is usually loopback, which would lead other machines to themselves.
  */
 export function namesOneAddress(urls: readonly ListenUrl[]): boolean {
-  const isWildcard = (host: string): boolean => host === "" || (isIP(host) !== 0 && /^[0.:]+$/.test(host));
+  const isWildcard = (host: string): boolean => /^[0.:]*$/.test(host);
   return urls.every(({ host, port }) => port !== 0 && !isWildcard(host) && host === urls[0]?.host);
 }
