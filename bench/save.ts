@@ -26,7 +26,7 @@ const OVERVIEW = [
         title: "whole bootstraps, 32 at once, --store sqlite",
         label: "Cluster bootstraps",
         detail: "32 at once",
-        rival: "discovery.etcd.io's server",
+        rival: "etcd-discovery",
         verdicts: SPEED,
       },
       {

@@ -141,9 +141,9 @@ start() {
   done
 }
 
-# print_quick_start LANGUAGE: prints the quick start's commands (sh) or their output (text).
+# print_quick_start LANGUAGE: prints the commands (sh) or the output (text) of the README's numbered steps.
 print_quick_start() {
-  sed -n '/^## Quick start/,/^## /p' README.md | sed -n '/^```'"$1"'$/,/^```/{/^```/!p}'
+  sed -n '/^\*\*1\. /,/^## /p' README.md | sed -n '/^```'"$1"'$/,/^```/{/^```/!p}'
 }
 
 hide_ids() {
@@ -151,7 +151,7 @@ hide_ids() {
 }
 
 try_quick_start() {
-  as_user timeout 300 bash -c "$(print_quick_start sh)" >"$base/quick-start.log" 2>&1 || true
+  as_user no_proxy=127.0.0.1 timeout 300 bash -c "$(print_quick_start sh)" >"$base/quick-start.log" 2>&1 || true
   diff <(print_quick_start text | hide_ids) <(hide_ids <"$base/quick-start.log")
 }
 

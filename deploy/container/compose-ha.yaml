@@ -5,7 +5,7 @@
 # The service survives the failure of any one front end or member, but everything runs on one host.
 # TLS ends at HAProxy. Traffic to the front ends and to the store is unencrypted, so keep other containers off their network.
 # On the internet, add --public=discovery.example.com to the front ends, so that strangers cannot fill the registry.
-# They then need more flags, which "Behind a load balancer" in `quorate docs reference/limits` lists.
+# They then need more flags, which "Behind a load balancer" in `quorate docs reference/https` lists.
 name: quorate-ha
 
 # By default, Docker lets a container's log grow until the disk is full.

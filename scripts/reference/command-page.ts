@@ -1,5 +1,5 @@
 /** Builds the reference page of a command that uses quorate's own flag syntax, as a list of Markdown blocks. */
-import { formatCommandLists, type Manual } from "#cli/support/manual.ts";
+import { formatCommandLists, type Manual, type ManualEntry } from "#cli/support/manual.ts";
 import { AGENT_FLAGS } from "#cli/support/open-agents.ts";
 import { SERVICE_FLAGS } from "#cli/support/service-flags.ts";
 import { type FlagTable, listFlagVariables, mergeFlagGroups } from "#lib/flags/flags.ts";
@@ -10,6 +10,21 @@ const COMMON_FLAGS: FlagTable = {
   ...mergeFlagGroups(AGENT_FLAGS),
   ...mergeFlagGroups(SERVICE_FLAGS),
 };
+
+/** Lists the commands in the groups that `quorate --help` shows. */
+export function buildCommandIndex(commands: Readonly<Record<string, ManualEntry>>): string[] {
+  const groups = Map.groupBy(Object.entries(commands), ([, { group }]) => group);
+  return [
+    "# Commands",
+    "Each page has the same text as `quorate COMMAND --help`.",
+    ...[...groups].flatMap(([title, entries]) => [
+      `## ${title}`,
+      entries.map(([name, { summary }]) => `- [quorate ${name}](${name}.md): ${prose(summary)}`).join("\n"),
+    ]),
+    "## All commands",
+    "- [Common flags](common-flags.md)\n- [Exit codes and signals](exit-codes.md)",
+  ];
+}
 
 export function buildCommonFlagsPage(): string[] {
   return [

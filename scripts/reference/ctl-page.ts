@@ -13,7 +13,7 @@ export async function buildCtlPage(): Promise<string[]> {
     "# quorate ctl",
     toSentence(CTL_ROOT.summary),
     codeBlock("quorate ctl COMMAND [FLAGS]"),
-    "The commands use the v3 API. See also the [introduction](../bootstrap/clients.md#quorate-ctl), and the [spellings of etcdctl 2](../reference/compatibility.md#commands-from-older-guides) that also work.",
+    "The commands use the v3 API. See also the [introduction](../bootstrap/clients.md#connect-with-etcdctl-or-quorate-ctl), and the [spellings of etcdctl 2](../reference/compatibility.md#commands-from-older-guides) that also work.",
     "Examples:",
     codeBlock(listExamples("quorate ctl", CTL_ROOT).join("\n")),
     GLOBAL_FLAGS_INTRODUCTION,

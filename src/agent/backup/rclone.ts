@@ -56,7 +56,7 @@ export class Rclone {
   #setpriv: readonly string[] | undefined;
 
   constructor(remote: string, signal: AbortSignal) {
-    this.#advice = `check that the remote "${remote}" works for this user, with these RCLONE_ variables; see \`quorate docs reference/rclone\``;
+    this.#advice = `check that the remote "${remote}" works for this user, with these RCLONE_ variables; see \`quorate docs reference/backup-storage\``;
     this.#signal = signal;
   }
 

@@ -120,7 +120,7 @@ class PrefixRestore {
       `restored ${plural(restored.count, "key")}, but not ${formatKeys(oversized)}, because the transaction would exceed the members' --max-request-bytes`,
       {
         advice:
-          "raise that limit and repeat the restore, or copy the values by hand; see `quorate docs cluster/backup look-inside-a-backup`",
+          "raise that limit and repeat the restore, or copy the values by hand; see `quorate docs cluster/restore look-inside-a-backup`",
       },
     );
   }

@@ -2,10 +2,9 @@
  * `quorate docs`: prints the installed documentation. Messages refer to pages with this command instead of a path,
  * because the command also works in a container, and on a different machine from the one that wrote the message.
  */
-import { posix } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
-import { getDocuments, toPageName } from "#net/web/documents.ts";
+import { getDocuments, resolveLink, toPageName } from "#net/web/documents.ts";
 import { CALLOUT_MARKER, parseOutline } from "#net/web/outline.ts";
 import { defineCommand, printHelp } from "../support/command.ts";
 
@@ -13,7 +12,7 @@ const HELP = `quorate docs: print a page of the documentation
 
 Usage: quorate docs [PAGE [SECTION]]
 
-Without PAGE, the command lists all pages. To print only one section, give its heading as SECTION,
+Without PAGE, the command prints the index. To print only one section, give its heading as SECTION,
 in lower case and with dashes for spaces.
 
 To read the same pages in a browser, open \`/docs/\` on a discovery service, or \`/ui/docs/\` on a node.
@@ -24,7 +23,7 @@ const CALLOUT_START = new RegExp(`^> ${CALLOUT_MARKER.source}`);
 export const docs = defineCommand({
   flags: {},
   help: HELP,
-  examples: ["quorate docs cluster/lost-quorum | less", "quorate docs bootstrap/by-hand add-a-member"],
+  examples: ["quorate docs cluster/lost-quorum | less", "quorate docs bootstrap/members add-a-member"],
   argumentsMax: 2,
   argumentWords: [...getDocuments().keys()].filter((page) => page !== ""),
   async run(_values, [page = "", section]) {
@@ -71,7 +70,7 @@ function withCommands(markdown: string, page: string): string {
     .replaceAll(
       /!?\[([^\]]+)\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g,
       (_link, text: string, file: string, anchor: string) => {
-        const target = toPageName(posix.join(posix.dirname(page), file));
+        const target = file === "" ? page : toPageName(resolveLink(page, file));
         return getDocuments().has(target)
           ? `${text} (\`${`quorate docs ${target} ${anchor}`.trim()}\`)`
           : text;

@@ -43,7 +43,7 @@ const TIMEOUT_MS = 5000;
 /** The advice is written for machines, and much of it comes from other agents, so a pod gets one translation. */
 const ADVICE_IN_POD = [
   "On Kubernetes, a machine is a pod. Read its log with `kubectl logs`, restart it with `kubectl delete pod`, and change",
-  "settings with `helm upgrade` instead of `quorate restart` (see `quorate docs cluster/helm follow-advice-for-machines`).",
+  "settings with `helm upgrade` instead of `quorate restart` (see `quorate docs cluster/helm-operations follow-advice-for-machines`).",
   "",
 ];
 

@@ -52,7 +52,7 @@ export function toDoctorFinding({ code, severity, problem, advice }: HealthFindi
 
 /** Reports one of quorate's own errors. */
 export function toErrorFinding(code: FindingCode, { problem, advice }: Problem): Finding {
-  return error(code, problem, advice ?? "see `quorate docs troubleshoot/quorate-errors`");
+  return error(code, problem, advice ?? "see `quorate docs troubleshoot`");
 }
 
 /** These errors are usually the effect of another error. */

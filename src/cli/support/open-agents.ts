@@ -56,7 +56,7 @@ export interface Agents extends AgentAccess {
 const SERVICE_TIMEOUT_MS = 5000;
 const OPEN_TOKEN =
   "this is the URL of an open token, whose members have no agents to ask; check them with `quorate doctor`, " +
-  "and after a lost quorum see `quorate docs bootstrap/by-hand recover-from-lost-quorum`";
+  "and after a lost quorum see `quorate docs bootstrap/snapshots recover-from-lost-quorum`";
 
 /**
  * Prepares the tokens and the client for the agents, without sending anything.

@@ -49,7 +49,7 @@ const SERVICES = [
   ["http", "etcd-server"],
 ] as const;
 const REBINDING_ADVICE =
-  "if it already has a private address, the resolver's DNS rebinding protection may drop it (see `quorate docs reference/dns rebinding-protection`)";
+  "if it already has a private address, the resolver's DNS rebinding protection may drop it (see `quorate docs host/dns rebinding-protection`)";
 const TARGET_ADVICE = `every SRV target must resolve, so publish its address or remove its record; ${REBINDING_ADVICE}`;
 const NEW_MEMBER_ADVICE =
   "to join a running cluster, run `etcdctl member add`, add this member to the DNS token or the zone, and start it with --initial-cluster-state=existing";

@@ -46,7 +46,7 @@ const COMMANDS = {
     start: "start the member; if it exits, run `quorate doctor -- etcd …` with its command line",
     restart: "restart the member",
     forceRestart: "restart the member",
-    replace: "see `quorate docs bootstrap/by-hand replace-a-failed-member`",
+    replace: "see `quorate docs bootstrap/members replace-a-failed-member`",
     remove: ({ id }: MemberFacts) => `run \`etcdctl member remove ${id}\`, and add a new member`,
     recover: "recover the cluster as described in `quorate docs cluster/lost-quorum`",
   },
@@ -354,9 +354,7 @@ function addVacancy(causes: readonly Finding[], situation: Situation): readonly 
   );
   const lastWords = absentees.map(({ name, reason }) => `${name} does not answer, and last said: ${reason}`);
   const ifSlow =
-    voters.length < members.length
-      ? CHECK_LEARNER
-      : "see `quorate docs troubleshoot/doctor a-machine-does-not-join`";
+    voters.length < members.length ? CHECK_LEARNER : "see `quorate docs troubleshoot/agent-errors`";
   const advice =
     missing > 0
       ? `start \`quorate join\` on ${plural(missing, "more machine")}, or shrink the cluster with \`quorate resize\``

@@ -110,7 +110,7 @@ export class Notifier {
     if (state.attempts === WARN_AFTER_ATTEMPTS && !this.#hasWarned) {
       this.#hasWarned = true;
       const cure =
-        "check --dns-secondary, the firewall and the secondary; see `quorate docs reference/dns secondaries`";
+        "check --dns-secondary, the firewall and the secondary; see `quorate docs reference/dns add-a-secondary-name-server`";
       this.#options.logger.warn({ secondary: this.#name, zone, cure }, "a secondary does not answer NOTIFY");
     }
   }

@@ -16,7 +16,7 @@ export class RetryLaterError extends RefusedError {
 export class TokenGoneError extends RefusedError {
   /** etcd logs this. Its user may not have quorate, so the link leads to the service's own copy of the guide. */
   static formatAdvice(url: string, create = `get a new token: ${formatNewTokenCommand(url)}`): string {
-    return `if the cluster is running, replace this member (see ${url}/docs/bootstrap/by-hand#replace-a-failed-member); only for a new cluster, ${create}`;
+    return `if the cluster is running, replace this member (see ${url}/docs/bootstrap/members#replace-a-failed-member); only for a new cluster, ${create}`;
   }
 
   formatWithAdvice(baseUrl: string, isSigned = false): string {

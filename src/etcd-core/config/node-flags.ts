@@ -277,7 +277,7 @@ const GROUPS = {
     ),
   },
   Proxy: {
-    proxy: goChoice("run as a v2 proxy instead of a member", ["off", "readonly", "on"], "off"),
+    proxy: goChoice("run as a proxy instead of a member", ["off", "readonly", "on"], "off"),
     "proxy-failure-wait": goInteger("how long to avoid a failed endpoint, in milliseconds", 5000, "uint"),
     "proxy-refresh-interval": goInteger(
       "how often to refresh the member list and check health, in milliseconds",

@@ -1,12 +1,11 @@
 /** Serves this version's documentation as HTML. Each page is rendered at its first request and then kept as bytes. */
 
-import { posix } from "node:path";
 import { html, raw } from "hono/html";
 import { Marked, type Tokens } from "marked";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { copyable, type Markup } from "./components.ts";
 import { parseConsoleBlock } from "./console-block.ts";
-import { getDocuments, getPictures, toPageName } from "./documents.ts";
+import { getDocuments, getFolder, getPictures, resolveLink, toPageName } from "./documents.ts";
 import { CALLOUT_MARKER, type OutlinePart, parseOutline, toPlainText } from "./outline.ts";
 import { getRelativeRoot, type Link, type PageContent, renderPageResponse } from "./page.ts";
 import { parseForm } from "./parse-form.ts";
@@ -18,8 +17,6 @@ const INDEX = "";
 const SECTIONS_MIN = 4;
 /** The start of a section in the index. Each section is a chapter of the navigation. */
 const CHAPTER_HEADING = /^## /m;
-/** The pages that people look things up in. All others are guides. */
-const NOT_A_GUIDE = /^(?:commands|reference|internals)\//;
 
 const PICTURE_HEADERS = {
   // An SVG file has its own style, and is a document when it is opened directly.
@@ -73,6 +70,8 @@ export class Documentation {
       return this.#renderLayout(await this.#search.render(query, root + FOLDER, lane), name, root);
     }
 
+    const isFolder = name.endsWith("/") && getDocuments().has(name.slice(0, -1));
+    if (isFolder) return redirect(root + FOLDER + name.slice(0, -1));
     if (name.endsWith(".md")) {
       const page = toPageName(name);
       return redirect(root + FOLDER + (getDocuments().has(page) ? page : INDEX));
@@ -114,37 +113,40 @@ function redirect(location: string): Response {
   return new Response(null, { status: 302, headers: { Location: location } });
 }
 
-/** Reads the index, where each section lists its pages. */
-function readChapters(): Chapter[] {
-  const [, ...sections] = (getDocuments().get(INDEX)?.toString() ?? "").split(CHAPTER_HEADING);
+/** Reads the index, where each section links to its pages. The reader's folder also lists those of its own index. */
+function readChapters(current: string): Chapter[] {
+  const [, ...sections] = readSource(INDEX).split(CHAPTER_HEADING);
+  const folder = getFolder(current);
+  const folderItems = readSource(folder).match(/^- \[.+?\]\(.+?\)/gm) ?? [];
+  const folderPages = listLinks(folder, folderItems.join("\n"));
   return sections.map((section) => ({
     title: section.slice(0, section.indexOf("\n")),
-    pages: [...section.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, text = "", file = ""]) => [
-      text,
-      toPageName(file),
-    ]),
+    pages: listLinks(INDEX, section).flatMap((link) =>
+      link[1] === folder ? [link, ...folderPages] : [link],
+    ),
   }));
 }
 
-/**
- * Renders the sidebar. It expands the guides, or only the current chapter if the reader is in the reference or the
- * internals.
- */
+function listLinks(page: string, markdown: string): Link[] {
+  return [...markdown.matchAll(/\[(.+?)\]\((.+?)\)/g)].map(([, text = "", path = ""]) => [
+    text,
+    toPageName(resolveLink(page, path)),
+  ]);
+}
+
+function readSource(page: string): string {
+  return getDocuments().get(page)?.toString() ?? "";
+}
+
+/** Renders the sidebar, in which the reader's chapter is expanded. */
 function navigation(current: string | undefined, folder: string): Markup {
   const link = ([text, name]: Link): Markup =>
     html`<a href="${folder + name}"${name === current ? html` aria-current="page"` : ""}>${text}</a>`;
-  const chapters = readChapters();
-  const here = chapters.find(({ pages }) => pages.some(([, name]) => name === current));
-  const unfolded = here === undefined || hasGuides(here) ? chapters.filter(hasGuides) : [here];
-  const folds = chapters.map(
-    (chapter) =>
-      html`<details${unfolded.includes(chapter) ? " open" : ""}><summary>${chapter.title}</summary>${chapter.pages.map(link)}</details>`,
-  );
+  const folds = readChapters(current ?? INDEX).map(({ title, pages }) => {
+    const isOpen = pages.some(([, name]) => name === current);
+    return html`<details${isOpen ? " open" : ""}><summary>${title}</summary>${pages.map(link)}</details>`;
+  });
   return html`<nav class="chapters" aria-label="Documentation">${folds}</nav>`;
-}
-
-function hasGuides({ pages }: Chapter): boolean {
-  return pages.some(([, name]) => !NOT_A_GUIDE.test(name));
 }
 
 function missingPage(folder: string): PageContent {
@@ -155,20 +157,17 @@ function missingPage(folder: string): PageContent {
 }
 
 async function renderContent(name: string, folder: string): Promise<PageContent> {
-  const source = getDocuments().get(name)?.toString() ?? "";
-  // The navigation already lists the index's chapters, so the front page shows only the introduction.
-  const [shown = ""] = name === INDEX ? source.split(CHAPTER_HEADING, 1) : [source];
-  const { content, parts } = await renderMarkdown(shown, (target) => {
+  const { content, parts } = await renderMarkdown(readSource(name), (target) => {
     if (/^https?:/.test(target)) return target;
     const [path = "", anchor] = target.split("#");
-    const file = posix.join(posix.dirname(name), path);
+    const file = resolveLink(name, path);
     if (getPictures().has(file)) return folder + file;
     const page = path === "" ? name : toPageName(file);
     return getDocuments().has(page) ? folder + page + (anchor === undefined ? "" : `#${anchor}`) : undefined;
   });
   return {
     title: parts[0]?.title ?? name,
-    main: html`${searchForm(folder)}${tableOfContents(parts)}${name === INDEX ? html`<div class="front">${content}</div>` : content}`,
+    main: html`${searchForm(folder)}${name === INDEX ? "" : tableOfContents(parts)}${content}`,
   };
 }
 

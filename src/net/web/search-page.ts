@@ -5,7 +5,7 @@ import MiniSearch from "minisearch";
 import { must } from "#lib/assert.ts";
 import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import type { Markup } from "./components.ts";
-import { getDocuments } from "./documents.ts";
+import { getDocuments, getFolder } from "./documents.ts";
 import { type OutlinePart, parseOutline } from "./outline.ts";
 import type { PageContent } from "./page.ts";
 import { expandCompoundTerm, extractSearchTerms, SEARCH_WORD } from "./search-terms.ts";
@@ -40,7 +40,7 @@ export class SearchPage {
     return hits.length === 0
       ? page(
           "No results",
-          html`<p>Try other words, or open the <a href="${folder}">index</a>. If a cluster does not work, <a href="${folder}troubleshoot/doctor">run <code>quorate doctor</code></a>.</p>`,
+          html`<p>Try other words, or open the <a href="${folder}">index</a>. If a cluster does not work, <a href="${folder}troubleshoot">go by its symptom</a>.</p>`,
         )
       : page("Search results", html`<ol class="hits">${hits.map((hit) => renderHit(hit, folder))}</ol>`);
   }
@@ -111,6 +111,13 @@ const CANDIDATES_MAX = 100;
 const HITS_MAX = 15;
 /** Keeps the many flags of one command from hiding the guides. */
 const ROWS_PER_PAGE_MAX = 3;
+/** Most readers host the service or boot etcd through it. Those guides and Troubleshoot have the weight 1. */
+const FOLDER_WEIGHTS: Readonly<Record<string, number>> = {
+  cluster: 0.7,
+  reference: 0.7,
+  commands: 0.5,
+  internals: 0.3,
+};
 
 interface SearchEntry extends OutlinePart {
   /** The page's name, such as `bootstrap/tls`. */
@@ -186,15 +193,13 @@ export class SearchIndex {
 
 /**
  * Returns the factor for a hit's score. It favours a title whose terms are in the query, such as an error message, and
- * ranks guides above the reference and the internals.
+ * the folders that most readers need.
  */
 function computeWeight({ page, title, depth, terms }: SearchHit, query: string): number {
   // Capitals after a flag are the placeholder for its value.
   const wanted = extractSearchTerms(title.replace(/(?<=^-\S+) [A-Z].*/, ""));
   const covered = wanted.filter((term) => terms.has(term)).length / Math.max(wanted.length, 1);
-  let kind = 1;
-  if (page.startsWith("internals/")) kind = 0.4;
-  else if (/^(?:commands|reference)\//.test(page)) kind = 0.7;
+  const kind = FOLDER_WEIGHTS[getFolder(page)] ?? 1;
   // The library favours short texts, so table rows are demoted unless the query names them. "backup" should find the
   // guide, and only "--backup" the flag.
   const isNamed = covered === 1 && (!/^-|_/.test(title) || /[-_]/.test(query));

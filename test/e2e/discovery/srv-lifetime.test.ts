@@ -129,9 +129,9 @@ test("after a restore of the service, the advice of `registry copy` and doctor b
   await restarted[0]?.program.waitForOutput(/no such host/);
   for (const target of [url, domain])
     expect((await lab.run(QUORATE, ["doctor", target], { place })).output).toContain(
-      `\`quorate docs troubleshoot/doctor ${target === url ? "the-token-is-gone" : "the-members-dns-names-are-gone"}\``,
+      `\`quorate docs troubleshoot/repair ${target === url ? "the-token-is-gone" : "the-members-dns-names-are-gone"}\``,
     );
-  const repair = await lab.ok(QUORATE, ["docs", "troubleshoot/doctor", "the-members-dns-names-are-gone"]);
+  const repair = await lab.ok(QUORATE, ["docs", "troubleshoot/repair", "the-members-dns-names-are-gone"]);
   expect(repair).toMatch(/Idempotency-Key.*quorate\s+token\s+restore/s);
 
   expect(await create()).toBe(url);

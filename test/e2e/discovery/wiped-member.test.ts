@@ -25,7 +25,7 @@ import { selectRows } from "#test/support/lab/matrix.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { buildMemberCommand, examine } from "#test/unit/cli/doctor/support.ts";
 
-const GUIDE = ["bootstrap/by-hand", "replace-a-failed-member"];
+const GUIDE = ["bootstrap/members", "replace-a-failed-member"];
 const REPLACE = `if the cluster is running, replace this member (see \`quorate docs ${GUIDE.join(" ")}\`); only `;
 
 const toV2Flags = (url: string): string[] => [`--discovery=${url}`];

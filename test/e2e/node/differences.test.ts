@@ -1,6 +1,6 @@
 /**
- * Tests `docs/internals/differences.md`, together with `v3/safer.test.ts`. These cases crash a real etcd, leave it unrecoverable
- * or make members diverge. Each test also shows quorate's behaviour.
+ * Tests the differences in `docs/reference/compatibility.md`, together with `v3/safer.test.ts`. These cases crash a real etcd,
+ * leave it unrecoverable or make members diverge. Each test also shows quorate's behaviour.
  */
 import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";

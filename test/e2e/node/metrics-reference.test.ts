@@ -22,7 +22,7 @@ test("docs/reference/metrics.md lists exactly the metrics that are exported", as
     flags: ["--store=etcd", `--store-endpoints=${clientUrl}`, ...acme],
   });
   const [, ofNode = "", ofService = ""] = read("docs/reference/metrics.md").split(
-    /^## (?:Member|Discovery service)$/m,
+    /^### (?:Member|Discovery service)$/m,
   );
   for (const [url, list] of [
     [clientUrl, ofNode],

@@ -1,7 +1,6 @@
 /** The documentation as the service serves it. A node serves the same pages under /ui/. */
-import { globSync } from "node:fs";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { getDocuments } from "#net/web/documents.ts";
 import { findViolations } from "./support/accessibility.ts";
 import { closeBrowser, visit, waitForHeadline } from "./support/browser.ts";
 import { SMALL } from "./support/legibility.ts";
@@ -43,21 +42,20 @@ const CRAWL = `(async () => {
   return { paths: [...pages.keys()], problems };
 })()`;
 
-const names = globSync("*/*.md", { cwd: join(import.meta.dirname, "../../../docs") }).map((file) =>
-  file.replace(/\.md$/, ""),
-);
+const names = [...getDocuments().keys()];
 
-test("every documentation page is reachable, and every link, anchor and picture exists", async (context) => {
+test("every page for users is reachable, and every link, anchor and picture exists", async (context) => {
   const page = await visit(context, service.url);
   const { paths, problems } = await page.evaluate<{ paths: string[]; problems: string[] }>(CRAWL);
   expect(problems).toEqual([]);
-  expect(names.filter((name) => !paths.includes(`/docs/${name}`))).toEqual([]);
+  const forUsers = names.filter((name) => !name.startsWith("internals/"));
+  expect(forUsers.filter((name) => !paths.includes(`/docs/${name}`))).toEqual([]);
   expect(paths).toContainEqual(expect.stringMatching(/\.png$/));
   await page.locator("header").getByRole("link", { name: "Documentation" }).click();
-  await page.locator(".chapters summary", { hasText: "Internals" }).click();
-  await page.locator(".chapters").getByRole("link", { name: "Architecture" }).click();
-  await page.getByRole("heading", { level: 1, name: "Architecture" }).waitFor();
-  expect(await page.locator(".chapters [aria-current]").textContent()).toBe("Architecture");
+  await page.locator(".chapters summary", { hasText: "Host the service" }).click();
+  await page.locator(".chapters").getByRole("link", { name: "On a LAN" }).click();
+  await page.getByRole("heading", { level: 1, name: "Host the service on a LAN" }).waitFor();
+  expect(await page.locator(".chapters [aria-current]").textContent()).toBe("On a LAN");
 });
 
 test.for([
@@ -99,12 +97,13 @@ test("a Copy button takes a session's commands without prompts and output, and a
     return page.evaluate<string>("navigator.clipboard.readText()");
   };
   expect(await copy("apt-get install")).toMatch(
-    /^apt-get install .*\nprintf .*\nsystemctl enable .*\nsystemctl restart .*discovery$/,
+    /^apt-get install .*\necho .*\necho .*\nsystemctl enable .*\nsystemctl restart .*discovery$/,
   );
+  expect(await copy("IN NS")).toMatch(/^d\.discovery\.example\.com\. IN NS \S+\n?$/);
+  await page.goto(`${service.url}/docs/host/backup`);
   expect(await copy("runuser")).toContain(
     "registry.db &&\n  rm -f discovery/registry.db-wal\nsystemctl enable",
   );
-  expect(await copy("IN NS")).toMatch(/^d\.discovery\.example\.com\. IN NS \S+\n?$/);
 });
 
 /** Runs in the page, and returns the commands that are cut off or that touch their Copy button. */

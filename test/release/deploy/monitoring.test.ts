@@ -185,7 +185,7 @@ test("the alerts fire in their test cases, and match the list in docs/reference/
 
   const text = readFileSync(rules, "utf8");
   const guide = readFileSync(join(DEPLOY, "../docs/reference/metrics.md"), "utf8");
-  const [, table = ""] = /^## Alerts$([^]*)/m.exec(guide) ?? [];
+  const [, table = ""] = /^### Alerts$([^]*)/m.exec(guide) ?? [];
   const told = [...table.matchAll(/^\| `([^`]+)`/gm)].map(([, name]) => name);
   expect(told.length).toBeGreaterThan(5);
   expect(told).toEqual([...text.matchAll(/- alert: (\w+)/g)].map(([, name]) => name));

@@ -85,7 +85,7 @@ ${more}\n`,
 }
 
 function expectForwardingAdvice(report: string): void {
-  expect(report).toMatch(/DNSSEC.*`quorate docs reference\/dns forwarding`/);
+  expect(report).toMatch(/DNSSEC.*`quorate docs host\/dns forward-the-zone`/);
   expect(report).not.toContain("check the delegation");
 }
 

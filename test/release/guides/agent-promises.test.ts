@@ -1,12 +1,8 @@
-/** Follows the README's sections after the quick start, which need a network of their own. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+/** Checks what the README promises about the agent without showing it. */
 import { expect, type TestContext, test } from "vitest";
 import { typeDocument } from "#test/support/lab/typist.ts";
 
-const README = readFileSync(join(import.meta.dirname, "../../../README.md"), "utf8");
-
-/** The README promises this replacement without showing it. The new machine waits for 30 seconds here, instead of five minutes. */
+/** The new machine waits for 30 seconds here, instead of five minutes. */
 const DESTROY = `$ quorate serve 2> serve.log &
 $ curl -s http://127.0.0.1:8087/health   # repeat until ready
 OK
@@ -30,44 +26,32 @@ infra4  10.0.1.14:2384  … healthy …
 …
 `;
 
-const [LOAD_SETTINGS = "", ...MISTAKE] = findInReadme(/^(\. \S+\n[^]*?)\n```/gm).split("\n");
-/** The block is pasted as a whole, and has one output. */
-const RESTORE = `$ {\n${MISTAKE.join("\n")}\n}\n${findInReadme(/^```text\n(…\n[^]*?)^```/gm)}`;
-
-/** Returns the first group of the pattern's only match. */
-function findInReadme(pattern: RegExp): string {
-  const [match, ...others] = README.matchAll(pattern);
-  if (match?.[1] === undefined || others.length > 0) throw new Error(`the README must match ${pattern} once`);
-  return match[1];
+/** Deletes a key by mistake, and brings it back while the cluster keeps serving. */
+const RESTORE = `$ {
+bin/quorate ctl put /app/greeting hello && bin/quorate backup now
+sleep 1; BEFORE=$(date -u +%FT%TZ); sleep 1
+bin/quorate ctl del --prefix /app/
+bin/quorate restore --prefix /app/ --time "$BEFORE" --yes && bin/quorate ctl get --prefix /app/
 }
+…
+Done: restored 1 key.
+/app/greeting
+hello
+`;
 
 function typeSession(context: TestContext, session: string): ReturnType<typeof typeDocument> {
   return typeDocument(context, `\`\`\`console\n${session}\`\`\`\n`);
 }
 
-test("a destroyed machine is replaced and a mistake is undone, with the output that the README shows", async (context) => {
+test("a destroyed machine is replaced, and a mistake is undone from the backups", async (context) => {
   expect(await typeSession(context, DESTROY + RESTORE)).toBeUndefined();
 });
 
-test("the mistake can also be undone in the cluster that the README suggests for a laptop", async (context) => {
-  // The README mentions a plain `npm run up` first, whose data must not be in the way.
-  const earlier = "$ quorate up --size 1 --data-dir quorate-up --exec true 2> /dev/null\n";
-  const start = `$ quorate up ${findInReadme(/^npm run up -- (.*)/gm)} &> up.log &
+test("the mistake can also be undone in a local cluster", async (context) => {
+  const start = `$ quorate up --signed --rm --data-dir signed -- --backup-to "$PWD/signed/backups" &> up.log &
 $ grep -c 'Press Ctrl-C' up.log   # repeat until ready
 1
-$ ${LOAD_SETTINGS}
+$ . signed/signed/env.sh
 `;
-  expect(await typeSession(context, earlier + start + RESTORE)).toBeUndefined();
-});
-
-test("the service for a LAN hands out its address in URLs and in DNS", async (context) => {
-  const session = `$ quorate serve ${findInReadme(/^npm start -- (.*)/gm)} 2> serve.log &
-$ curl -s http://10.0.1.10:8087/health   # repeat until ready
-OK
-$ curl -sS --interface 10.0.1.11 'http://10.0.1.10:8087/new?size=3'
-http://10.0.1.10:8087/…
-$ ask() { dig +short -b 10.0.1.11 -p 8053 @10.0.1.10 "$@"; }; ask $(ask NS discovery.internal)
-10.0.1.10
-`;
-  expect(await typeSession(context, session)).toBeUndefined();
+  expect(await typeSession(context, start + RESTORE)).toBeUndefined();
 });

@@ -16,6 +16,9 @@ import { typeStrictly } from "#test/support/lab/typist.ts";
 import { buildPackages } from "./type-on-server.ts";
 
 const SERVICE = "discovery.example.com";
+const LAN_ADDRESS = "10.0.1.5";
+/** The placeholder for the join URL in the guide and in the user data. */
+export const EXAMPLE_JOIN_URL = /quorate(?:\+http)?:\/\/SECRET@\S+/;
 const PATIENT_CLIENTS = "export ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s";
 /** A file that gets every typed command with its output. */
 const TRANSCRIPT = process.env["TRANSCRIPT"];
@@ -45,17 +48,32 @@ export interface DataCenter {
   readonly boot: (n: number) => Promise<Host>;
 }
 
-export async function openDataCenter(lab: Lab, cgroup: string, weed: string): Promise<DataCenter> {
+/** The guides name a service on a LAN. This rewrites a section for the data center's public service, which has HTTPS. */
+export function usePublicService(section: string): string {
+  return section
+    .replace(`http://${LAN_ADDRESS}:8087`, `https://${SERVICE}`)
+    .replace(`quorate+http://…@${LAN_ADDRESS}:8087`, `quorate://…@${SERVICE}`);
+}
+
+export async function openDataCenter(
+  lab: Lab,
+  cgroup: string,
+  weed: string,
+  service: "lan" | "public",
+): Promise<DataCenter> {
   const hosts = [`${CLIENT_ADDRESS} ${SERVICE}`];
   const hub = await openNamespace(lab, { nameserver: "127.0.0.1", hosts });
   await createBridge(lab, hub);
+  await lab.ok("ip", ["address", "add", LAN_ADDRESS, "dev", "lo"], { place: hub });
   const authority = await makeAuthority(lab);
   const tls = { ca: authority.ca, ...(await authority.issue("service", [`DNS:${SERVICE}`])) };
   const site = { place: hub, host: CLIENT_ADDRESS };
   const [release, s3] = await Promise.all([
     buildPackages(lab, "deb"),
     startS3(lab, weed, site),
-    Quorate.start(lab, { ...site, port: 443, tls, flags: [`--public-url=https://${SERVICE}`] }),
+    service === "lan"
+      ? Quorate.start(lab, { place: hub, host: LAN_ADDRESS, port: 8087 })
+      : Quorate.start(lab, { ...site, port: 443, tls, flags: [`--public-url=https://${SERVICE}`] }),
   ]);
   const PATH = `${dirname(QUORATE)}:${process.env["PATH"]}`;
   const desk = new Shell(lab, hub, { PATH, SSL_CERT_FILE: tls.ca, NO_PROXY: "*", no_proxy: "*" });

@@ -1,6 +1,6 @@
-# The site of docs/bootstrap/dns-members.md, which sources this file in its shell: a discovery service behind a caching
-# resolver, and a client that keeps writing. Each member gets a network namespace, because etcd checks a peer's
-# certificate against the source address of its connection.
+# The site of docs/bootstrap/dns-members.md and dns-members-tls.md, which source this file in their shell: a discovery
+# service behind a caching resolver, and a client that keeps writing. Each member gets a network namespace, because etcd
+# checks a peer's certificate against the source address of its connection.
 mount -t tmpfs none /run
 ip address flush dev lo to 10.0.1.0/24
 ip link add lan type bridge
@@ -33,6 +33,24 @@ kill() {
   builtin kill "$@"
 }
 
+# start_plain NAME ADDRESS: starts a member without TLS.
+start_plain() {
+  etcd --name $1 --discovery-srv $DOMAIN --listen-peer-urls http://$2:2380 --initial-advertise-peer-urls http://$1.$DOMAIN:2380 \
+    --{listen,advertise}-client-urls=http://$2:2379 2>> $1.log &
+  echo $! > $1.pid
+}
+
+# Boots the cluster of docs/bootstrap/dns.md, and waits until it accepts a change of its members.
+start_founders() {
+  curl -fs -o /dev/null --retry 30 --retry-delay 1 --retry-connrefused http://127.0.0.1:8087/health
+  URL=$(curl -fsS http://127.0.0.1:8087/new -d member=infra1=http://10.0.1.10:2380 \
+    -d member=infra2=http://10.0.1.11:2380 -d member=infra3=http://10.0.1.12:2380)
+  DOMAIN=$(curl -fsS "$URL?domain")
+  for n in 1 2 3; do start_plain infra$n 10.0.1.1$((n - 1)); done
+  curl -fs --retry 30 --retry-delay 1 --retry-all-errors 'http://10.0.1.1[0-2]:2379/health' > /dev/null
+  sleep 6
+}
+
 # Repeats a write that a learner has rejected, as etcd's client does from 3.6 on, but no other write.
 put_key() {
   local output
@@ -55,7 +73,7 @@ stop_writes() {
   rm writing
 }
 
-# The guide stops members five times, and each stop may fail the write that is in flight.
+# The session with TLS stops members five times, and each stop may fail the write that is in flight.
 check_writes() {
   local lost acknowledged failed
   lost=$(comm -23 <(sort acknowledged) <(etcdctl get --prefix --keys-only load/ | sort) | wc -l)

@@ -1,4 +1,4 @@
-/** Follows "Run a production cluster" and "Replace the secret" on clean Debian machines with systemd and the .deb. */
+/** Follows "Run a production cluster" and "Rotate the cluster's secret" on clean Debian machines with systemd and the .deb. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -12,7 +12,14 @@ import { UNSHARE } from "#test/support/lab/namespace.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { servers } from "#test/support/lab/server.ts";
 import { extractCommands } from "#test/support/lab/typed.ts";
-import { findSection, type Host, openDataCenter, type Terminal } from "./data-center.ts";
+import {
+  EXAMPLE_JOIN_URL,
+  findSection,
+  type Host,
+  openDataCenter,
+  type Terminal,
+  usePublicService,
+} from "./data-center.ts";
 import { nameTestBuilds } from "./type-on-server.ts";
 
 const read = (file: string): string => readFileSync(join(import.meta.dirname, "../../..", file), "utf8");
@@ -43,25 +50,25 @@ test("the guide's cluster is restored, heals, survives a new secret, and rejects
   timeout: 900_000,
 }, async (context) => {
   const [lab, [[cgroup, weed]]] = openLab(context, NEEDED);
-  const { operator, s3, release, boot } = await openDataCenter(lab, cgroup, weed);
+  const { operator, s3, release, boot } = await openDataCenter(lab, cgroup, weed, "public");
   const [first, second, third] = await Promise.all([boot(1), boot(2), boot(3)]);
-  const create = findSection(GUIDE, "Create a join URL");
+  const create = usePublicService(findSection(GUIDE, "Create a join URL"));
   const start = nameTestBuilds(findSection(GUIDE, "Start the machines"), [release]);
-  expect(extractCommands(create)).toHaveLength(1);
+  expect(extractCommands(create)).toHaveLength(2);
   expect(extractCommands(start)).toHaveLength(3);
 
   await operator.follow(create);
   const oldUrl = await operator.read("echo $QUORATE_JOIN_URL");
   const fill = (text: string): string =>
     text
-      .replace("quorate://SECRET@discovery.example.com", oldUrl)
+      .replace(EXAMPLE_JOIN_URL, oldUrl)
       .replace("YOUR_KEY_ID", s3.env.AWS_ACCESS_KEY_ID)
       .replace("YOUR_ACCESS_KEY", s3.env.AWS_SECRET_ACCESS_KEY);
   for (const host of [first, second, third]) await host.follow(fill(start));
   await first.follow(findSection(GUIDE, "Check the cluster"));
   expect(await s3.send("GET", "/backups")).toContain("<Key>production/cluster-");
   await operator.follow(findSection(GUIDE, "Connect an application"));
-  await operator.follow(findSection(GUIDE, "Rehearse a restore"));
+  await restoreDeletedKey(operator);
 
   await second.reboot();
   await second.type("systemctl is-active quorate-member etcd", "active\ninactive");
@@ -84,9 +91,21 @@ test("the guide's cluster is restored, heals, survives a new secret, and rejects
   const newUrl = await replaceSecret(operator, hosts);
   await tryEveryPort(lab, operator, hosts, { old: oldUrl, new: newUrl });
 
-  await fourth.follow(findSection(GUIDE, "Replace a machine"));
+  await fourth.type("quorate leave", "…Removed …");
   await fourth.type(`systemctl show -P ExecMainStatus -P SubState quorate-member | sort${WAIT}`, "4\nfailed");
 });
+
+/** Restores the cluster to the time before a deletion, and checks that the application's certificate still works. */
+async function restoreDeletedKey(operator: Terminal): Promise<void> {
+  await operator.type("sleep 2; BEFORE=$(date -u +%FT%TZ); sleep 2");
+  await operator.type("quorate ctl del greeting", "1");
+  await operator.type("sleep 10");
+  await operator.type(
+    "quorate restore --time $BEFORE <<< yes",
+    '…\nType "yes" to continue: …\nDone: cluster … (generation 2) has 3 of 3 members.',
+  );
+  await operator.type("(. ./app.env; etcdctl get greeting)", "greeting\nhello");
+}
 
 /**
  * Replaces the secret, and checks that the application can write after each round of restarts and loses no write. Returns the

@@ -1,5 +1,5 @@
 /**
- * Follows "Back up and restore" with the production guide's cluster on clean Debian machines, while an application
+ * Follows "Restore a cluster from a backup" with the production guide's cluster on clean Debian machines, while an application
  * writes. Run it with `--silent=false` to see what each restore has lost.
  */
 import { readFileSync } from "node:fs";
@@ -11,7 +11,7 @@ import { probeMachines } from "#test/support/lab/machine.ts";
 import { UNSHARE } from "#test/support/lab/namespace.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { servers } from "#test/support/lab/server.ts";
-import { findSection, type Host, openDataCenter, type Terminal } from "./data-center.ts";
+import { EXAMPLE_JOIN_URL, findSection, type Host, openDataCenter, type Terminal } from "./data-center.ts";
 import { nameTestBuilds } from "./type-on-server.ts";
 
 const PRODUCTION = readFileSync(join(import.meta.dirname, "../../../docs/cluster/production.md"), "utf8");
@@ -43,10 +43,10 @@ test("a deleted prefix comes back with every earlier write, and blank machines t
   timeout: 900_000,
 }, async (context) => {
   const [lab, [[cgroup, weed]]] = openLab(context, NEEDED);
-  const { operator, s3, release, boot } = await openDataCenter(lab, cgroup, weed);
+  const { operator, s3, release, boot } = await openDataCenter(lab, cgroup, weed, "lan");
   await operator.follow(findSection(PRODUCTION, "Create a join URL"));
   const start = nameTestBuilds(findSection(PRODUCTION, "Start the machines"), [release])
-    .replace("quorate://SECRET@discovery.example.com", await operator.read("echo $QUORATE_JOIN_URL"))
+    .replace(EXAMPLE_JOIN_URL, await operator.read("echo $QUORATE_JOIN_URL"))
     .replace("YOUR_KEY_ID", s3.env.AWS_ACCESS_KEY_ID)
     .replace("YOUR_ACCESS_KEY", s3.env.AWS_SECRET_ACCESS_KEY);
   const startMachines = async (...numbers: readonly number[]): Promise<Host[]> => {

@@ -2,11 +2,26 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { etcd37, requireFound } from "#test/support/lab/binaries.ts";
 import { findSessions } from "#test/support/lab/typed.ts";
 import { typeDocument } from "#test/support/lab/typist.ts";
 
-/** These sessions check the pages on error messages and on security, which have no commands of their own. */
-const REFERENCE_SESSIONS = ["error-messages.md", "security-claims.md"].map((name) => ({
+/** These sessions check what the pages say without showing the commands. */
+const REFERENCE_SESSIONS = [
+  "bootstrap-variants.md",
+  "dns-as-code-curl.md",
+  "dns-members-tls.md",
+  "replace-node.md",
+  "error-messages.md",
+  "security-claims.md",
+  "restore-revision.md",
+  "adopt-again.md",
+  "member-health.md",
+  "client-libraries.md",
+  "cloud-init-variables.md",
+  "dns-on-one-machine.md",
+  "etcd-on-one-machine.md",
+].map((name) => ({
   name,
   text: readFileSync(join(import.meta.dirname, name), "utf8"),
 }));
@@ -16,3 +31,9 @@ for (const { name, text } of [...findSessions(), ...REFERENCE_SESSIONS]) {
     expect(await typeDocument(context, text)).toBeUndefined();
   });
 }
+
+test.concurrent("error-messages-3.7.md: its commands print the documented output", async (context) => {
+  requireFound(context, etcd37);
+  const text = readFileSync(join(import.meta.dirname, "error-messages-3.7.md"), "utf8");
+  expect(await typeDocument(context, text)).toBeUndefined();
+});

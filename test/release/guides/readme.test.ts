@@ -9,7 +9,7 @@ import { expect, test } from "vitest";
 import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { HERE, openLab } from "#test/support/lab/lab.ts";
 import { Print } from "#test/support/lab/print.ts";
-import { LONG_WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
+import { LONG_WAIT_TIMEOUT_MS, type Program } from "#test/support/lab/program.ts";
 import { Shell } from "#test/support/lab/shell.ts";
 import { extractCommands } from "#test/support/lab/typed.ts";
 
@@ -19,6 +19,8 @@ const TUTORIAL = readFileSync(join(ROOT, "docs/start/tutorial.md"), "utf8");
 /** A block of commands, and the block of output that follows it. */
 const STEP = /^```sh\n([^]*?)^```\n(?:\n```text\n([^]*?)^```)?/gm;
 
+const CTRL_C = "\x03";
+
 /** The PATH without the Node that npm scripts use, and without quorate. */
 const NEWCOMERS_PATH = (process.env["PATH"] ?? "")
   .split(delimiter)
@@ -26,12 +28,8 @@ const NEWCOMERS_PATH = (process.env["PATH"] ?? "")
 
 test("the README works when it is pasted from top to bottom in a fresh clone", async (context) => {
   const [lab] = openLab(context, requireBoth(findProgram("dig"), findProgram("script")));
-  const [start, ...steps] = [...README.matchAll(STEP)].map(([, commands = "", output = ""]) => ({
-    commands,
-    output,
-  }));
-  expect(start?.commands).toBe("npm start\n");
-  expect(steps).toHaveLength(README.split(/^```(?:sh|bash|console)(?! not typed: .)/m).length - 2);
+  const steps = [...README.matchAll(STEP)].map(([, commands = "", output = ""]) => ({ commands, output }));
+  expect(steps).toHaveLength(README.split(/^```(?:sh|bash|console)(?! not typed: .)/m).length - 1);
 
   const clone = join(lab.dir, "quorate");
   await lab.ok("git", ["clone", "--quiet", ROOT, clone]);
@@ -43,25 +41,33 @@ test("the README works when it is pasted from top to bottom in a fresh clone", a
       output: shown,
     });
 
-  // The pipe acts as the keyboard, and never reaches its end.
-  const terminal = `cd '${clone}' && mkfifo ../keys && exec script -qec 'exec npm start' /dev/null <>../keys`;
-  const service = lab.start("npm start", "sh", ["-c", terminal], { env, patienceMs: LONG_WAIT_TIMEOUT_MS });
-  await service.waitForOutput(/curl '.*'/);
-  // The tutorial shows this output, but its own test runs the service without a terminal.
+  // The pipe acts as the first terminal's keyboard, and never reaches its end.
+  const keys = join(lab.dir, "keys");
+  await lab.ok("mkfifo", [keys]);
+  let running: Program | undefined;
+  const runInFirstTerminal = async (command: string): Promise<string> => {
+    if (running !== undefined) {
+      writeFileSync(keys, CTRL_C);
+      await running.waitForExit();
+    }
+    const terminal = `cd '${clone}' && exec script -qec 'exec ${command}' /dev/null <>'${keys}'`;
+    running = lab.start(command, "sh", ["-c", terminal], { env, patienceMs: LONG_WAIT_TIMEOUT_MS });
+    await running.waitForOutput(/Press Ctrl-C to stop the cluster|curl '.*'/);
+    return stripVTControlCharacters(running.output).replaceAll("\r", "");
+  };
+  // The tutorial shows the output of `npm start`, but its own test runs the service without a terminal.
   const [, banner = "missing"] = /^```text\n([^]*?)^```/m.exec(TUTORIAL) ?? [];
-  expectOutput(stripVTControlCharacters(service.output).replaceAll("\r", ""), `…${banner}`, "npm start");
 
   const shell = new Shell(lab, HERE, env);
   await shell.run(`cd '${clone}'`);
-  for (const { commands, output } of steps)
-    expectOutput(await shell.run(`{ ${commands}} < /dev/null || echo failed with $?`), output, commands);
+  for (const { commands, output } of steps) {
+    if (commands === "npm run up\n")
+      expectOutput(await runInFirstTerminal("npm run up"), `…${output}…`, commands);
+    else if (commands === "npm start\n")
+      expectOutput(await runInFirstTerminal("npm start"), `…${banner}`, commands);
+    else expectOutput(await shell.run(`{ ${commands}} < /dev/null || echo failed with $?`), output, commands);
+  }
   expect(await shell.run("git status --short")).toBe("");
-});
-
-test("the README's code is an excerpt of an example that the tests run", () => {
-  const example = readFileSync(join(ROOT, "examples/failover.test.ts"), "utf8");
-  const [, code = "missing"] = /^```ts\n([^]*?)^```/m.exec(README) ?? [];
-  expect(code.split("\n").filter((line) => !example.includes(line))).toEqual([]);
 });
 
 // Only an interactive zsh expands `!`, so a script that runs well can still fail when it is pasted.

@@ -11,12 +11,12 @@ import { probeMachines } from "#test/support/lab/machine.ts";
 import { UNSHARE } from "#test/support/lab/namespace.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { servers } from "#test/support/lab/server.ts";
-import { findSection, openDataCenter, type Terminal } from "./data-center.ts";
+import { findSection, openDataCenter, type Terminal, usePublicService } from "./data-center.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const PREVIOUS = join(ROOT, ".cache/previous-release/release");
 const PRODUCTION = readFileSync(join(ROOT, "docs/cluster/production.md"), "utf8");
-const GUIDE = findSection(readFileSync(join(ROOT, "docs/cluster/upgrade.md"), "utf8"), "With a join URL");
+const GUIDE = findSection(readFileSync(join(ROOT, "docs/cluster/upgrade.md"), "utf8"), "Change a setting");
 const NEEDED = requireBoth(
   requireBoth(servers, seaweedfs),
   requireBoth(probeMachines(UNSHARE), findProgram("etcdctl")),
@@ -41,7 +41,7 @@ test("a cluster of the previous release is upgraded, gets new settings and a new
 }, async (context) => {
   if (!existsSync(PREVIOUS)) context.skip("run scripts/build-previous-release.sh");
   const [lab, [[cgroup, weed]]] = openLab(context, NEEDED);
-  const { operator, boot, s3 } = await openDataCenter(lab, cgroup, weed);
+  const { operator, boot, s3 } = await openDataCenter(lab, cgroup, weed, "public");
   const hosts = await Promise.all([boot(1), boot(2), boot(3)]);
   const onAll = async (command: string): Promise<void> => {
     for (const host of hosts) await host.type(command, "…");
@@ -54,7 +54,7 @@ test("a cluster of the previous release is upgraded, gets new settings and a new
   const restart = (expected = ""): Promise<void> =>
     operator.type("quorate restart --yes", `…${expected}…Done: …`);
 
-  await operator.follow(findSection(PRODUCTION, "Create a join URL"));
+  await operator.follow(usePublicService(findSection(PRODUCTION, "Create a join URL")));
   const joinUrl = await operator.read("echo $QUORATE_JOIN_URL");
   const oldPackage = readdirSync(PREVIOUS).find((file) => file.endsWith(".deb")) ?? "";
   await onAll(`apt-get install -y ${provide(join(PREVIOUS, oldPackage), "previous.deb")}`);

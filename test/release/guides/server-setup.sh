@@ -9,6 +9,33 @@ printf '127.0.0.1 localhost server\n192.0.2.53 discovery.example.com\n' > /etc/h
 
 install_deb() { dpkg --install /mnt/release/quorate_0.8.0_*.deb > /dev/null 2>&1; }
 
+# Starts the service as docs/host/lan.md does. It installs the package, unless a version is installed already.
+start_lan_service() {
+  [ -e /opt/quorate/current ] || install_deb
+  ip address add 10.0.1.5/32 dev lo
+  printf '%s\n' QUORATE_LISTEN_HTTP=http://0.0.0.0:8087 QUORATE_LISTEN_DNS=10.0.1.5:53 >> /etc/quorate/discovery.env
+  systemctl start quorate-discovery
+}
+
+add_admin_key() {
+  install -g quorate -m 640 /dev/null /etc/quorate/admin.keys
+  echo "ops $(head -c 24 /dev/urandom | base64)" >> /etc/quorate/admin.keys
+  echo QUORATE_ADMIN_KEY=/etc/quorate/admin.keys >> /etc/quorate/discovery.env
+  systemctl restart quorate-discovery
+}
+
+# Gives this server the three addresses of docs/host/high-availability.md, and points the service's name at the first.
+prepare_three_machines() {
+  for address in 10.0.2.1{0,1,2}; do ip address add $address dev lo; done
+  printf '127.0.0.1 localhost server\n10.0.2.10 discovery.example.com\n' > /etc/hosts
+}
+
+# ha_settings etcd|discovery: prints the example settings for the address $IP, with paths relative to the current folder.
+ha_settings() { sed -E "/^#/d; s/@IP@/$IP/; s,/(etc|var/lib)/[a-z]+/,," deploy/systemd/ha/$1.env; }
+
+# Starts the store's member on the address $IP.
+start_store() { env $(ha_settings etcd) etcd >> store-$IP.log 2>&1 & echo $! > store-$IP.pid; disown; }
+
 # install_previous deb|archive: installs the previous release, and links its packages into the current folder.
 install_previous() {
   ln -s /mnt/previous/* .

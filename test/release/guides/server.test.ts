@@ -6,7 +6,16 @@ import { findSessions } from "#test/support/lab/typed.ts";
 import { INSTALL_PAGE, typeOnServer } from "./type-on-server.ts";
 
 const sessions = findSessions("server").filter(({ name }) => !name.startsWith(INSTALL_PAGE));
-const scripts = ["member-unit.md", "upgrade-dns-cluster.md"].map((name) => ({
+const scripts = [
+  "member-unit.md",
+  "service-containers.md",
+  "service-failover.md",
+  "service-keys.md",
+  "service-public.md",
+  "service-upgrade-archive.md",
+  "service-upgrade-deb.md",
+  "upgrade-dns-cluster.md",
+].map((name) => ({
   name,
   text: readFileSync(join(import.meta.dirname, name), "utf8"),
 }));

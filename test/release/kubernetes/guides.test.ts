@@ -1,5 +1,5 @@
 /** Follows the guides for Kubernetes under a real kubelet, with test builds of the images. */
-import { appendFileSync, existsSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { must } from "#lib/assert.ts";
@@ -30,8 +30,30 @@ function readSession(page: string): string {
   return must(session, () => `${page} has no commands for a kubelet`).text;
 }
 
-const [, getChart = "", install = "", connect = "", ...steps] =
-  readSession("docs/cluster/helm.md").split(/^##+ /m);
+const readScript = (name: string): string => readFileSync(join(import.meta.dirname, name), "utf8");
+const splitSections = (markdown: string): string[] => markdown.split(/^##+ /m).slice(1);
+const getTitle = (section: string): string => section.slice(0, section.indexOf("\n"));
+
+/** Returns the sections of the chart's guides that have commands, each together with its part of `chart-checks.md`. */
+function readSteps(): string[] {
+  const checks = new Map(splitSections(readScript("chart-checks.md")).map((text) => [getTitle(text), text]));
+  const takeCheck = (title: string): string => {
+    const text = checks.get(title) ?? "";
+    checks.delete(title);
+    return text;
+  };
+  const sections = ["docs/cluster/helm.md", "docs/cluster/helm-operations.md"]
+    .flatMap((page) => splitSections(readSession(page)))
+    .filter((text) => text.includes("```console"))
+    .map((text) => {
+      const title = getTitle(text);
+      return [title, takeCheck(`Before: ${title}`), text, takeCheck(`After: ${title}`)].join("\n");
+    });
+  if (checks.size > 0) throw new Error(`the guides have no section for ${[...checks.keys()].join("; ")}`);
+  return sections;
+}
+
+const [getChart = "", install = "", connect = "", ...steps] = readSteps();
 
 test("the chart's cluster keeps every acknowledged write through the guide, except those that a recovery gives up", {
   timeout: WHOLE_GUIDE_TIMEOUT_MS,
@@ -47,8 +69,8 @@ test("the chart's cluster keeps every acknowledged write through the guide, exce
   const stranger = "unset ETCDCTL_CERT ETCDCTL_KEY; etcdctl get key";
   await expect(node.kubectl("exec", "writer", "--", "sh", "-c", stranger)).rejects.toThrow("deadline");
 
-  for (const step of steps.filter((text) => text.includes("```console"))) {
-    const [title] = step.split("\n");
+  for (const step of steps) {
+    const title = getTitle(step);
     const before = await waitForWrite(node);
     const output = await type(node, step);
     const currentId = await waitUntilHealthy(node);
@@ -94,7 +116,7 @@ test("the previous release's charts upgrade without losing a write, beside a sub
   await upgradeSubchart(node, lab);
   await run(node, `${upgrade("discovery")} --wait && kubectl rollout status statefulset/etcd`);
   expect(await run(node, "kubectl exec etcd-0 -- quorate version")).toContain(VERSION);
-  await type(node, readSession("docs/cluster/helm.md, part 2"));
+  await type(node, readScript("subchart.md"));
   await expectCopyNeverStarts(node);
 
   expect(await waitUntilHealthy(node)).toBe(clusterId);

@@ -3,6 +3,8 @@ import { expect, test } from "vitest";
 import { extractCommands } from "#test/support/lab/typed.ts";
 import { projectFiles, read } from "./support/files.ts";
 
+const SESSIONS = ["test/release/guides/error-messages.md", "test/release/guides/error-messages-3.7.md"];
+
 const pages = projectFiles.filter((file) => /^docs\/troubleshoot\/\w+-errors\.md$/.test(file));
 const messages = pages.flatMap((page) => read(page).match(/(?<=^### `).+(?=`$)/gm) ?? []);
 const sources = projectFiles.filter((file) => /^src\/.*\.ts$/.test(file));
@@ -12,7 +14,7 @@ test("every listed message is in quorate's code or is reproduced by a test", () 
   // Doctor and comments only quote messages.
   const lines = [
     ...sources.filter((file) => !isDoctor(file)).map(read),
-    ...extractCommands(read("test/release/guides/error-messages.md")).map(({ expected }) => expected),
+    ...SESSIONS.flatMap((session) => extractCommands(read(session))).map(({ expected }) => expected),
     // This test reproduces etcd's TLS alerts.
     read("test/e2e/node/tls.test.ts"),
   ]

@@ -1,6 +1,6 @@
 /** Rules for the README and the pages in `docs/`. documents.test.ts checks their links and commands. */
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { renderDocsPage } from "#cli/commands/docs.ts";
 import { findMatchingLines, projectFiles, ROOT, read } from "./support/files.ts";
@@ -15,8 +15,14 @@ function getVisibleText(markdown: string): string {
   return markdown.replaceAll(/<!--[\s\S]*?-->/g, "").replaceAll(/^( *```).*/gm, "$1");
 }
 
-test("the README has at most 200 lines: move details into a page of the documentation", () => {
-  expect(read("README.md").trimEnd().split("\n").length).toBeLessThanOrEqual(200);
+test("the README has at most 900 words: move details into a page of the documentation", () => {
+  expect(read("README.md").match(/\S*\w\S*/g)?.length).toBeLessThanOrEqual(900);
+});
+
+test("the README's commands have no loop, brace expansion or parameter expansion", () => {
+  const blocks = read("README.md").match(/^```sh[^]*?^```/gm) ?? [];
+  expect(blocks.length).toBeGreaterThan(5);
+  expect(blocks.filter((block) => /[{}]|\b(?:for|while|until)\b/.test(block))).toEqual([]);
 });
 
 test("every test command on the page of claims selects a test file", () => {
@@ -35,9 +41,28 @@ test("every npm script that the README or a guide names sets up a fresh clone by
   expect([...new Set(names)].filter((name) => !setsUp.test(scripts[name] ?? ""))).toEqual([]);
 });
 
-test("the index lists every page once", () => {
-  const listed = [...read(INDEX).matchAll(/^- \[.+?\]\((.+?)\)/gm)].map(([, path]) => `docs/${path}`);
-  expect(listed.toSorted()).toEqual(pages.filter((file) => file !== INDEX).toSorted());
+test("every page for users is listed once, in the index or in its folder's index", () => {
+  const doors = read(INDEX).slice(read(INDEX).indexOf("\n## "));
+  const linked = [...doors.matchAll(/\]\((.+?)\)/g)].map(([, path]) => `docs/${path}`);
+  const inFolders = linked
+    .filter((file) => file.endsWith("/README.md"))
+    .flatMap((file) =>
+      [...read(file).matchAll(/^- \[.+?\]\((.+?)\)/gm)].map(([, path = ""]) => join(dirname(file), path)),
+    );
+  expect(["README.md", INDEX, ...linked, ...inFolders].toSorted()).toEqual(userDocs.toSorted());
+});
+
+test("CONTRIBUTING.md links to every page of the internals", () => {
+  const internals = pages.filter((file) => !userDocs.includes(file));
+  expect(internals.filter((file) => !read("CONTRIBUTING.md").includes(`](${file}`))).toEqual([]);
+});
+
+test("the pages of the reference have the same headings, in the same order", () => {
+  const HEADINGS = /^Description,(?:Settings,)?(?:Limits,)?(?:Examples,)?See also$/;
+  const subjects = pages.filter((file) => /^docs\/reference\/(?!README|http-api)/.test(file));
+  expect(subjects.length).toBeGreaterThan(10);
+  const listHeadings = (file: string): string => String(read(file).match(/(?<=^## ).*/gm));
+  expect(subjects.filter((file) => !HEADINGS.test(listHeadings(file)))).toEqual([]);
 });
 
 test("a warning starts with `> [!WARNING]`, so that it is shown as a callout", () => {
@@ -87,6 +112,18 @@ test("every `quorate docs PAGE SECTION` in a message or deployment file prints t
   ]);
   expect(pointers.length).toBeGreaterThan(15);
   for (const [, page = "", section] of pointers)
+    await expect(renderDocsPage(page, section)).resolves.toMatch(/^#/);
+});
+
+test("every section that a web page or a message links to exists", async () => {
+  const links = shipped.flatMap((file) => [
+    ...read(file).matchAll(/(?:"|\bdocs\/)(\w+\/[\w-]+)(?:#([\w-]+))?/g),
+  ]);
+  const toDocs = links.filter(([, page = ""]) =>
+    pages.some((file) => dirname(file) === `docs/${dirname(page)}`),
+  );
+  expect(toDocs.length).toBeGreaterThan(30);
+  for (const [, page = "", section] of toDocs)
     await expect(renderDocsPage(page, section)).resolves.toMatch(/^#/);
 });
 

@@ -163,7 +163,7 @@ function openNetwork({ name, domain }) {
 
 function reject(reason) {
   console.log(`The upgrade is unsafe, so nothing has changed: ${reason}.`);
-  console.log("See `quorate docs cluster/helm if-the-check-rejects-an-upgrade`.");
+  console.log("See `quorate docs cluster/helm-operations if-the-check-rejects-an-upgrade`.");
   process.exit(1);
 }
 

@@ -143,6 +143,6 @@ function createSettingError(problem: string, advice: string): EnvironmentError {
 
 function createUnreadableError(file: string, source: string, cause: unknown): EnvironmentError {
   const problem = `cannot read ${file} (${source}): ${getErrorCode(cause) || getErrorMessage(cause)}`;
-  const advice = "for the files that a systemd unit can read, see `quorate docs reference/s3`";
+  const advice = "for the files that a systemd unit can read, see `quorate docs reference/backup-storage`";
   return new EnvironmentError("file_unreadable", problem, { advice, cause });
 }

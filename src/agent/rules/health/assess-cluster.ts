@@ -327,7 +327,7 @@ function checkUsers(machines: readonly AnsweringMachine[]): readonly Finding[] {
     return {
       code: "users_unconfined",
       predicate: `has etcd ${version}, in which a client can read and delete keys that its user may not`,
-      advice: `install etcd ${fixed} or later, and run \`quorate restart\`; until then, revoke a leaked certificate instead of deleting its user (see \`quorate docs reference/security users\`)`,
+      advice: `install etcd ${fixed} or later, and run \`quorate restart\`; until then, revoke a leaked certificate instead of deleting its user (see \`quorate docs reference/security what-users-and-roles-do-not-protect\`)`,
     };
   });
 }

@@ -54,13 +54,13 @@ To copy between etcd clusters with different credentials, go through a directory
 
 A backup lacks the DNS tokens and edits that are newer, and their clusters lose their quorum without
 those names. Each owner can put them back by repeating /new with the same Idempotency-Key, and then
-\`PUT $URL/members\`. You can also run \`quorate token restore\`. See \`quorate docs host/public restore\`.
+\`PUT $URL/members\`. You can also run \`quorate token restore\`. See \`quorate docs host/backup restore-the-service\`.
 `;
 
 const AFTER_RESTORE =
   "DNS tokens that were created or edited since the backup have lost their names or edits; " +
   "their owners can repeat /new with the same Idempotency-Key and then PUT $URL/members, or you can run `quorate token restore`; " +
-  "also force a transfer on any DNS secondaries (see `quorate docs host/public restore`)";
+  "also force a transfer on any DNS secondaries (see `quorate docs host/backup restore-the-service`)";
 
 export const copy = defineCommand({
   flags: FLAGS,

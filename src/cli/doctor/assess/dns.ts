@@ -155,7 +155,7 @@ function adviseOnPath(facts: DnsFacts): string {
   if (nameServer)
     return `check that --name-server ${nameServer} is the discovery service's DNS address, and that \`curl "$URL?domain"\` prints this domain`;
   const forward =
-    "make the resolver forward the zone and exempt it from DNSSEC validation (see `quorate docs reference/dns forwarding`), or set --name-server to the discovery service's DNS address";
+    "make the resolver forward the zone and exempt it from DNSSEC validation (see `quorate docs host/dns forward-the-zone`), or set --name-server to the discovery service's DNS address";
   // Not even the top-level domain has name servers, as with `internal.`, so there can be no delegation.
   if (zone === undefined) return forward;
   return `check the delegation with \`dig +trace ${formatSrvName("http", facts)} SRV\`; without a delegation, ${forward}`;

@@ -27,7 +27,7 @@ export function* assessOldData(
     yield error(
       "data_dir_old",
       `${dataDir} belongs to an earlier single-member cluster, so the member ignores ${flag}`,
-      `if that cluster is in use, add the other members to it (see \`quorate docs bootstrap/by-hand add-a-member\`); ${adviseMovingData(dataDir)}`,
+      `if that cluster is in use, add the other members to it (see \`quorate docs bootstrap/members add-a-member\`); ${adviseMovingData(dataDir)}`,
     );
   }
 }

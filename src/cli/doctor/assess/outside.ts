@@ -136,7 +136,7 @@ function* assessApi({ url, host, health, about, grpcFailure }: OutsideFacts): Ge
     yield warning(
       "service_full",
       `the service is short of storage${excerpt(fullness.split(";")[0] ?? "")}`,
-      `\`curl -I ${url}/health\` shows how to make room; see \`quorate docs reference/limits make-room\``,
+      `\`curl -I ${url}/health\` shows how to make room; see \`quorate docs reference/limits make-room-in-a-full-registry\``,
     );
   if (grpcFailure !== undefined) yield describeMissingGrpc(about?.public ? error : warning, grpcFailure);
   if (about === undefined)

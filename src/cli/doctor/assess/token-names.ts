@@ -9,7 +9,7 @@ import { getUrlHost } from "../hosts.ts";
 /** A hashed label, followed by the service's zone. */
 const TOKEN_DOMAIN = new RegExp(`(?:^|\\.)(${HASHED_LABEL_PREFIX}[0-9a-f]{32}\\..+)$`, "i");
 
-export const SEE_REPAIR = "see `quorate docs troubleshoot/doctor the-members-dns-names-are-gone`";
+export const SEE_REPAIR = "see `quorate docs troubleshoot/repair the-members-dns-names-are-gone`";
 
 /** Returns the generated domain that a name belongs to, if there is one. */
 export function findTokenDomain(name: string): string | undefined {

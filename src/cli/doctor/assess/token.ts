@@ -174,7 +174,7 @@ function explainReadFailure(
         "the token does not exist: it has expired, was deleted, is mistyped, or was lost with the service's data",
         hasSelf
           ? `check the URL; ${MISSING_TOKEN_ADVICE}`
-          : "check the URL; a running cluster needs no new token, so see `quorate docs troubleshoot/doctor the-token-is-gone`",
+          : "check the URL; a running cluster needs no new token, so see `quorate docs troubleshoot/repair the-token-is-gone`",
       );
     case "foreign":
       return error(

@@ -112,7 +112,7 @@ function* assessResolver(zone: string, server: NameServer, resolver: ResolverVie
       yield error(
         "zone_not_delegated",
         `${zone} does not delegate ${tokenZone}, so queries stop at ${formatNameServer(server)} and never reach the discovery service`,
-        `add an NS record for ${tokenZone} to ${zone}, or make the resolver forward the zone and exempt it from DNSSEC validation (see \`quorate docs reference/dns forwarding\`); check with \`dig +norecurse @${server.address} ${tokenZone} NS\``,
+        `add an NS record for ${tokenZone} to ${zone}, or make the resolver forward the zone and exempt it from DNSSEC validation (see \`quorate docs host/dns forward-the-zone\`); check with \`dig +norecurse @${server.address} ${tokenZone} NS\``,
       );
     return;
   }
@@ -155,7 +155,7 @@ export function isWithinDomain(host: string, domain: string): boolean {
 
 /** Names the settings that exempt a domain from a resolver's rebinding protection. */
 export function adviseOnRebinding(domain: string): string {
-  return `allow private addresses with \`private-domain: "${domain}"\` in unbound or \`rebind-domain-ok=/${domain}/\` in dnsmasq, and restart the resolver (see \`quorate docs reference/dns rebinding-protection\`)`;
+  return `allow private addresses with \`private-domain: "${domain}"\` in unbound or \`rebind-domain-ok=/${domain}/\` in dnsmasq, and restart the resolver (see \`quorate docs host/dns rebinding-protection\`)`;
 }
 
 /** Lists the hosts that have only private addresses at the name server, and none at the resolver. */

@@ -17,7 +17,7 @@ import { error, type Finding } from "../finding.ts";
 import { requireExpectedError } from "../node-messages.ts";
 
 const REPLACE =
-  "replace the member (see `quorate docs bootstrap/by-hand replace-a-failed-member`); only if the cluster has lost its quorum, restore a backup (see `quorate docs cluster/backup`)";
+  "replace the member (see `quorate docs bootstrap/members replace-a-failed-member`); only if the cluster has lost its quorum, restore a backup (see `quorate docs bootstrap/snapshots`)";
 
 export function* tryDatabase(
   directories: Pick<NodeConfig, "dataDir" | "walDir"> & Partial<Pick<NodeConfig, "pinnedVersion">>,

@@ -13,8 +13,8 @@ interface Registration {
   readonly value: string;
 }
 
-export const SEE_REPLACEMENT = "see `quorate docs bootstrap/by-hand replace-a-failed-member`";
-export const SEE_START_OVER = "see `quorate docs troubleshoot/doctor start-over`";
+export const SEE_REPLACEMENT = "see `quorate docs bootstrap/members replace-a-failed-member`";
+export const SEE_START_OVER = "see `quorate docs troubleshoot/repair start-over`";
 
 /**
  * A member without data cannot tell whether its cluster has formed. If it has, and its owner follows the advice for a new

@@ -73,8 +73,8 @@ ${renderShellCommand(options, base, from)}
 </section>
 ${guideLinks(root, [
   ["Bootstrap etcd", "With a token or DNS SRV", "bootstrap/token"],
-  ["Host this service", "TLS, DNS and backups", "host/public"],
-  ["Troubleshoot", "When a cluster does not form", "troubleshoot/doctor"],
+  ["Host this service", "On a LAN, with DNS and backups", "host/lan"],
+  ["Troubleshoot", "When a cluster does not form", "troubleshoot"],
 ])}
 ${renderAboutSection(options)}`,
   };
@@ -115,8 +115,8 @@ export function renderMissingTokenPage(
   return {
     title,
     main: html`${verdict("neutral", title, detail)}
-<p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If it booted with <code>--discovery-srv</code>, its members can no longer find each other, and you have to <a href="${root}docs/troubleshoot/doctor#the-members-dns-names-are-gone">repair it</a>.</p>
-<p>If a member of a running cluster has lost its data, <a href="${root}docs/bootstrap/by-hand#replace-a-failed-member">replace that member</a>, because a new token would start an empty cluster.</p>
+<p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If it booted with <code>--discovery-srv</code>, its members can no longer find each other, and you have to <a href="${root}docs/troubleshoot/repair#the-members-dns-names-are-gone">repair it</a>.</p>
+<p>If a member of a running cluster has lost its data, <a href="${root}docs/bootstrap/members#replace-a-failed-member">replace that member</a>, because a new token would start an empty cluster.</p>
 <p>For a new cluster, create a new token and start every member with it.</p>
 ${renderTokenForm(root, options, "size")}`,
   };

@@ -104,7 +104,7 @@ export function checkBackup(
   expectedSince: number | undefined,
   now: number,
 ): ServiceCheck {
-  const link: Link = ["Backup", "docs/host/public#back-up"];
+  const link: Link = ["Backup", "docs/host/backup#back-up-the-service"];
   const summary = lastAt === undefined ? "None recorded" : html`Last taken ${renderTimeAgo(lastAt, now)}`;
   if (lastAt !== undefined && now - lastAt <= BACKUP_AGE_MS_MAX) return { link, tone: "good", summary };
   if (expectedSince === undefined) return { link, tone: "neutral", summary };
@@ -138,7 +138,7 @@ export function checkStorage(storage: StorageState): ServiceCheck {
  * @param peers Undefined if the store has only one front end.
  */
 export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): ServiceCheck {
-  const link: Link = ["Front ends", "docs/host/high-availability#operate-it"];
+  const link: Link = ["Front ends", "docs/host/high-availability#when-a-front-end-or-the-store-fails"];
   if (peers === undefined)
     return { link, tone: "neutral", summary: "Only this one, with the registry in SQLite" };
   if (peers.length === 0)

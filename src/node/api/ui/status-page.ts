@@ -41,7 +41,7 @@ etcdctl alarm disarm`,
   },
   CORRUPT: {
     title: "Alarm: a member’s data is corrupt",
-    remedy: html`<p>Find the member with <code>etcdctl alarm list</code> and <a href="docs/bootstrap/by-hand#replace-a-failed-member">replace it</a>. Then run <code>etcdctl alarm disarm</code>.</p>`,
+    remedy: html`<p>Find the member with <code>etcdctl alarm list</code> and <a href="docs/bootstrap/members#replace-a-failed-member">replace it</a>. Then run <code>etcdctl alarm disarm</code>.</p>`,
   },
 };
 
@@ -128,7 +128,7 @@ function renderAdvice(node: V2Node): Markup {
     return html`Start the unreachable members. If they are permanently lost, <a href="docs/cluster/lost-quorum">recover from lost quorum</a>.`;
   if (node.leader === 0n)
     return html`Enough members are reachable, so an election should end within seconds.`;
-  return html`Start each unreachable member, or <a href="docs/bootstrap/by-hand#replace-a-failed-member">replace it</a> if it is permanently lost.`;
+  return html`Start each unreachable member, or <a href="docs/bootstrap/members#replace-a-failed-member">replace it</a> if it is permanently lost.`;
 }
 
 function getDisplayName(node: V2Node, id: bigint): string {

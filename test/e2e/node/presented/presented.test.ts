@@ -31,7 +31,7 @@ function readRecording(name: string, real?: string): string {
 
 /**
  * The series that the gateway's requests produce. Histograms are shown by their counts' labels and one high bucket.
- * The excluded types differ, as docs/reference/etcd-3.6-3.7.md says.
+ * The excluded types differ, because a node does not measure internal requests or `AuthStatus`.
  */
 const NEW_METRICS =
   /^etcd_server_feature_enabled\{name="(?!Fast|Priority).*|^etcd_\w*server_(?:range_d|request_d|watch_send)\w+(?:_count(?!.*(?:Cluster|AuthStatus|LeaseRevoke))\S*|_bucket\{(?:success="true",(?:type="Put",)?)?le="(?:8\.192|52\.4288)"\})/gm;

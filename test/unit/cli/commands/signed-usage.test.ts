@@ -29,7 +29,7 @@ test.for([
   ["adopt --endpoints a:2379 --join-url OPEN_URL", 2, "leave it out to get a join URL"],
   ["adopt --endpoints a:2379 --join-url JOIN_URL --server http://b", 2, "change the server in --join-url"],
   ["recover", 2, "the join URL is missing"],
-  ["recover --join-url OPEN_URL", 2, "bootstrap/by-hand recover-from-lost-quorum"],
+  ["recover --join-url OPEN_URL", 2, "bootstrap/snapshots recover-from-lost-quorum"],
   ["leave --name a", 2, "the join URL is missing"],
   ["leave --join-url JOIN_URL", 2, "--name is missing"],
   ["leave --join-url OPEN_URL --name a", 2, "quorate adopt"],

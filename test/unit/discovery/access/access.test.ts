@@ -1,4 +1,4 @@
-/** Keys, the event log and the admin API. docs/host/keys.md runs the real clients. */
+/** Keys, the event log and the admin API. test/release/guides/service-keys.md runs the real clients. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";

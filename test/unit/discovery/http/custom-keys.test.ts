@@ -93,7 +93,7 @@ test("the error for a missing token explains how to create it, with its own path
   const miss = (path: string): object => ({
     status: 404,
     errorCode: 100,
-    cause: `this custom token does not exist or has expired; if the cluster is running, replace this member (see https://disc.example.com/docs/bootstrap/by-hand#replace-a-failed-member); only for a new cluster, create it: curl -X PUT https://disc.example.com${path}/_config/size -d value=3`,
+    cause: `this custom token does not exist or has expired; if the cluster is running, replace this member (see https://disc.example.com/docs/bootstrap/members#replace-a-failed-member); only for a new cluster, create it: curl -X PUT https://disc.example.com${path}/_config/size -d value=3`,
   });
   for (const below of ["", "/_config/size", "?wait=true", "?status"])
     expect(await readRejection(app.request(BASE + below))).toEqual(miss(BASE));

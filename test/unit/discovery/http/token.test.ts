@@ -83,7 +83,7 @@ test("every unknown token gets the same 404 error", async () => {
   const { app, createToken, put } = await openHarness();
   await createToken();
   const cause =
-    'no such token: it was never created here, or expired long ago; if the cluster is running, replace this member (see http://localhost/docs/bootstrap/by-hand#replace-a-failed-member); only for a new cluster, get a new token: curl "http://localhost/new?size=3"';
+    'no such token: it was never created here, or expired long ago; if the cluster is running, replace this member (see http://localhost/docs/bootstrap/members#replace-a-failed-member); only for a new cluster, get a new token: curl "http://localhost/new?size=3"';
   const miss = {
     errorCode: 100,
     message: "Key not found",
@@ -410,5 +410,5 @@ test("no rejection sends the owner of a running cluster to a new token", async (
 test("the page of a missing token links to replacing a member before it offers a new token", async () => {
   const { app } = await openHarness();
   const page = await app.request(`/${"0".repeat(32)}`, { headers: { Accept: "text/html" } });
-  expect(await page.text()).toMatch(/by-hand#replace-a-failed-member.*For a new cluster, create/s);
+  expect(await page.text()).toMatch(/members#replace-a-failed-member.*For a new cluster, create/s);
 });

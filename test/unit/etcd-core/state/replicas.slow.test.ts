@@ -1,6 +1,6 @@
 /**
  * Any log leaves three members with equal state: one that serves, one that follows, and one that restarts from its
- * backend now and then. This does not hold for etcd; see docs/internals/differences.md.
+ * backend now and then. This does not hold for etcd; see "Mixed clusters" in docs/reference/compatibility.md.
  */
 
 import { create } from "@bufbuild/protobuf";

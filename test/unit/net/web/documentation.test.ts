@@ -11,6 +11,8 @@ test.for([
   ["/ui/docs/search?q=+", "../docs/"],
   ["/ui/docs/README.md", "../docs/"],
   ["/ui/docs/architecture.md", "../docs/"],
+  ["/ui/docs/cluster/", "../../docs/cluster"],
+  ["/ui/docs/cluster/README.md", "../../docs/cluster"],
   ["/ui/docs/internals/node.md", "../../docs/internals/node"],
 ] as const)("%s redirects to %s", async ([path, location]) => {
   const { status, headers } = await documentation.respond(`http://node${path}`, ownLane);
@@ -60,18 +62,27 @@ test("a page is rendered once, and unknown paths share a page", async () => {
   expect(reads).not.toHaveBeenCalled();
 });
 
-const GUIDES = ["Discovery service", "Run a cluster", "Develop", "Troubleshoot"];
+async function fetchNavigation(name: string): Promise<string> {
+  const text = await (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
+  return /<nav class="chapters".*?<\/nav>/s.exec(text)?.[0] ?? "missing";
+}
 
 test.for([
-  ["", GUIDES],
-  ["troubleshoot/quorate-errors", GUIDES],
-  ["internals/node", ["Internals"]],
+  ["", null],
+  ["host/lan", ["Host the service"]],
+  ["troubleshoot", ["Troubleshoot"]],
+  ["troubleshoot/quorate-errors", ["Troubleshoot"]],
+  ["commands/serve", ["Reference"]],
 ] as const)("the navigation of the page %j unfolds only %j", async ([name, chapters]) => {
-  const text = await (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
-  expect(text.match(/(?<=<details open><summary>)[^<]+/g)).toEqual(chapters);
+  expect((await fetchNavigation(name)).match(/(?<=<details open><summary>)[^<]+/g)).toEqual(chapters);
 });
 
-test("the front page does not repeat the navigation", async () => {
-  const text = await (await documentation.respond("http://node/ui/docs/", ownLane)).text();
-  expect(text.match(/docs\/internals\/node"/g)).toHaveLength(1);
+test("the navigation lists the pages behind a folder's index only within that folder", async () => {
+  expect(await fetchNavigation("cluster/backup")).toContain('docs/cluster/helm"');
+  expect(await fetchNavigation("host/backup")).not.toContain('docs/cluster/helm"');
+});
+
+test("the links of a folder's index lead into that folder", async () => {
+  const text = await (await documentation.respond("http://node/ui/docs/troubleshoot", ownLane)).text();
+  expect(text).toContain('<a href="../docs/troubleshoot/doctor#check-dns">');
 });

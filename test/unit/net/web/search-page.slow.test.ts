@@ -27,7 +27,7 @@ test.for([
   ["backup", /^cluster\/backup/],
   ["proxies", /^reference\/proxy$/],
   ["kuberntes", /kubernetes/],
-  ["how do I add a member?", /^bootstrap\/by-hand#add-a-member$/],
+  ["how do I add a member?", /^bootstrap\/members#add-a-member$/],
   ["what is a front end", /^start\/how-it-works#:front-end$/],
   ["listen tcp 127.0.0.1:2380: bind: address already in use", /#bind-address-already-in-use$/],
   [

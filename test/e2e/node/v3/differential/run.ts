@@ -190,7 +190,7 @@ class Lockstep {
 
   /**
    * Waits until the subject has stored the last compaction's hash. On a busy machine, it would otherwise skip the next
-   * one, as docs/internals/differences.md says.
+   * one, because a node stores no hash while the previous one is still being computed.
    */
   async #waitForStoredHash(): Promise<void> {
     const revision = this.#compactRevision;

@@ -18,7 +18,7 @@ const withTools = (script: Script, { etcd }: EtcdBinaries, more = {}): Script =>
   variables: { ETCDUTL: join(dirname(etcd), "etcdutl"), ...more },
 });
 
-/** The output that docs/reference/etcd-3.6-3.7.md lists as different. */
+/** The output that differs on purpose: the warning before a range is deleted, the help, and the prefix of a rejected snapshot. */
 const LISTED = [
   /^Warning: Keys between .*\n/gm,
   /^(?:Usage:|NAME:|Run 'etcdctl --help')[^]*?(?=^\(exit)/gm,

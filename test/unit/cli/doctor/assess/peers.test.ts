@@ -77,6 +77,6 @@ test("names that no longer resolve get one step, and a link to the others", () =
   const [finding] = assessLostNames([`http://a.dns${"0".repeat(32)}.zone.test:2380`]);
   expect(finding?.fix.split("; ")).toEqual([
     expect.stringContaining('curl "$URL?status"'),
-    expect.stringContaining("`quorate docs troubleshoot/doctor the-members-dns-names-are-gone`"),
+    expect.stringContaining("`quorate docs troubleshoot/repair the-members-dns-names-are-gone`"),
   ]);
 });

@@ -82,7 +82,7 @@ test("a member with data and an incomplete token is never told to give up its da
   });
   expect(findings.map(({ code }) => code)).toEqual(["data_dir_old", "token_incomplete"]);
   for (const { fix } of findings) {
-    expect(fix).toContain("`quorate docs bootstrap/by-hand replace-a-failed-member`");
+    expect(fix).toContain("`quorate docs bootstrap/members replace-a-failed-member`");
     expect(fix).not.toContain("`mv ");
   }
 });

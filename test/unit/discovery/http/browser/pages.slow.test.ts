@@ -318,7 +318,7 @@ test("a complete token's page gives the next steps, and does not claim that the 
   const page = await fetchPage(harness, path);
   expect(page).toContain("ETCDCTL_ENDPOINTS=&#39;http://10.0.0.1:2379,http://[fd00::2]:2379&#39;");
   expect(page).toMatch(
-    /does not know whether the members are running.*endpoint health.*#why-extra-machines-become-proxies/s,
+    /does not know whether the members are running.*endpoint health.*docs\/bootstrap\/proxy/s,
   );
   expect(page).not.toMatch(/healthy/i);
 });
