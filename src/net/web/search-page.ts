@@ -111,12 +111,14 @@ const CANDIDATES_MAX = 100;
 const HITS_MAX = 15;
 /** Keeps the many flags of one command from hiding the guides. */
 const ROWS_PER_PAGE_MAX = 3;
+/** The level of the headings that quote a message, on the pages of errors. */
+const MESSAGE_DEPTH = 3;
 /** Most readers host the service or boot etcd through it. Those guides and Troubleshoot have the weight 1. */
 const FOLDER_WEIGHTS: Readonly<Record<string, number>> = {
   cluster: 0.7,
   reference: 0.7,
   commands: 0.5,
-  internals: 0.3,
+  internals: 0.15,
 };
 
 interface SearchEntry extends OutlinePart {
@@ -191,20 +193,22 @@ export class SearchIndex {
   }
 }
 
-/**
- * Returns the factor for a hit's score. It favours a title whose terms are in the query, such as an error message, and
- * the folders that most readers need.
- */
+/** Returns the factor for a hit's score. It favours a title that the query covers, and the folders that most readers need. */
 function computeWeight({ page, title, depth, terms }: SearchHit, query: string): number {
   // Capitals after a flag are the placeholder for its value.
   const wanted = extractSearchTerms(title.replace(/(?<=^-\S+) [A-Z].*/, ""));
-  const covered = wanted.filter((term) => terms.has(term)).length / Math.max(wanted.length, 1);
-  const kind = FOLDER_WEIGHTS[getFolder(page)] ?? 1;
+  const typed = new Set(extractSearchTerms(query));
+  const toShare = (found: ReadonlySet<string>): number =>
+    wanted.filter((term) => found.has(term)).length / Math.max(wanted.length, 1);
+  const covered = toShare(terms);
   // The library favours short texts, so table rows are demoted unless the query names them. "backup" should find the
   // guide, and only "--backup" the flag.
   const isNamed = covered === 1 && (!/^-|_/.test(title) || /[-_]/.test(query));
-  let size = 1;
-  if (depth === 1) size = 1.6;
-  else if (depth === undefined && !isNamed) size = 0.3;
-  return (1 + covered ** 2) * kind * size;
+  let kind = 1;
+  if (depth === 1) kind = 1.6;
+  else if (depth === undefined && !isNamed) kind = 0.3;
+  // Readers paste error messages. One that only shares a word or two with the query is not what they are looking for.
+  else if (depth === MESSAGE_DEPTH && page.endsWith("-errors"))
+    kind = toShare(typed) > 0.6 ? 1 + toShare(typed) : 0.4;
+  return (1 + covered ** 2) * kind * (FOLDER_WEIGHTS[getFolder(page)] ?? 1);
 }
