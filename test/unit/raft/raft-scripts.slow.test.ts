@@ -51,11 +51,11 @@ test("raft-scripts reports mismatched output and unknown commands with their pos
   expect(code).toBe(1);
 });
 
-test("UPDATE=1 does not rewrite scripts outside our own folder", () => {
+test("TEST_REWRITE_EXPECTATIONS=true does not rewrite scripts outside our own folder", () => {
   const file = join(folder, "a.txt");
   const wrong = RIGHT.replace("next=1", "next=2");
   writeFileSync(file, wrong);
-  expect(run([folder], { UPDATE: "1" }).lines.at(-1)).toBe("0 passed, 1 failed");
+  expect(run([folder], { TEST_REWRITE_EXPECTATIONS: "true" }).lines.at(-1)).toBe("0 passed, 1 failed");
   expect(readFileSync(file, "utf8")).toBe(wrong);
 });
 

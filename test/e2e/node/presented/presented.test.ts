@@ -14,6 +14,7 @@ import { type EtcdBinaries, etcd36, etcd37, pinQuorateTo } from "#test/support/l
 import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { shouldRewriteExpectations } from "#test/support/rewrite-expectations.ts";
 import { replay } from "#test/unit/node/api/v2/support/transcript.ts";
 import { withGatewayMasks } from "#test/unit/node/api/v3/gateway/support/gateway-masks.ts";
 
@@ -22,10 +23,10 @@ const getRecordingPath = (name: string): string => join(import.meta.dirname, `re
 
 /**
  * Reads a recording.
- * @param real The real program's output. With `UPDATE=1`, it first replaces the recording.
+ * @param real The real program's output. With `TEST_REWRITE_EXPECTATIONS=true`, it first replaces the recording.
  */
 function readRecording(name: string, real?: string): string {
-  if (real !== undefined && process.env["UPDATE"] === "1") writeFileSync(getRecordingPath(name), real);
+  if (real !== undefined && shouldRewriteExpectations()) writeFileSync(getRecordingPath(name), real);
   return readFileSync(getRecordingPath(name), "utf8");
 }
 

@@ -1,13 +1,15 @@
 /**
- * Checks the transcripts in `test/unit/etcd-core/state/v2store/transcripts` against a real etcd 3.4. `UPDATE=1` records them
+ * Checks the transcripts in `test/unit/etcd-core/state/v2store/transcripts` against a real etcd 3.4. `TEST_REWRITE_EXPECTATIONS=true` records them
  * again.
  */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, test } from "vitest";
 import { etcd34 } from "#test/support/lab/binaries.ts";
 import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { shouldRewriteExpectations } from "#test/support/rewrite-expectations.ts";
 import { LiveStore } from "#test/unit/etcd-core/state/v2store/support/live.ts";
 import { TRANSCRIPTS } from "#test/unit/etcd-core/state/v2store/support/transcript-files.ts";
 import { parseScript, runScript } from "#test/unit/raft/support/datadriven.ts";
@@ -41,7 +43,7 @@ test.for(TRANSCRIPTS.map((file) => ({ name: basename(file), file })))(
     const commands = ["requests", "watch", "events", "expire", "stats"];
     const replay = { name: "etcd", commands, start: () => () => answers.shift() ?? "" };
     const actual = runScript(name, text, [replay]).text;
-    if (process.env["UPDATE"] === "1") writeFileSync(file, actual);
+    if (shouldRewriteExpectations()) writeFileSync(file, actual);
     expect(actual).toBe(readFileSync(file, "utf8"));
   },
 );

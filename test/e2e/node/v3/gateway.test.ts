@@ -1,16 +1,18 @@
 /**
- * Checks the JSON gateway's transcripts against a real etcd 3.5 and a quorate node. `UPDATE=1` records etcd's
+ * Checks the JSON gateway's transcripts against a real etcd 3.5 and a quorate node. `TEST_REWRITE_EXPECTATIONS=true` records etcd's
  * responses.
  *
  * etcd is released with grpc-gateway 1.16. Debian builds it with version 2, whose responses are converted to the older
  * format.
  */
+
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { type EtcdBinaries, etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { shouldRewriteExpectations } from "#test/support/rewrite-expectations.ts";
 import { replay } from "#test/unit/node/api/v2/support/transcript.ts";
 import { withGatewayMasks } from "#test/unit/node/api/v3/gateway/support/gateway-masks.ts";
 
@@ -67,7 +69,7 @@ test.for(readdirSync(folder))("etcd 3.5's gateway and a node's respond as in %s"
     [etcd, quorate].map((binaries) => recordResponses(lab, binaries, readFileSync(file, "utf8"))),
   );
   const theirs = toReleasedFormat(said);
-  if (process.env["UPDATE"] === "1") writeFileSync(file, theirs);
+  if (shouldRewriteExpectations()) writeFileSync(file, theirs);
   const expected = readFileSync(file, "utf8");
   expect(theirs).toBe(expected);
   expect(ours).toBe(expected);

@@ -1,5 +1,5 @@
 /**
- * Runs test/unit/discovery/dns/scripts: commands, a line `----`, then everything they print. `UPDATE=1` writes what was printed.
+ * Runs test/unit/discovery/dns/scripts: commands, a line `----`, then everything they print. `TEST_REWRITE_EXPECTATIONS=true` writes what was printed.
  * `{TOKEN}` stands for a token's DNS label.
  *
  * serve ZONE… [allow=DOMAIN] [ns=NAME] [address=IP] [client-port=N]   a new server over an empty registry
@@ -14,6 +14,7 @@ import { expect, test } from "vitest";
 import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type Transport } from "#discovery/dns/responder.ts";
 import { UsageError } from "#lib/errors.ts";
+import { shouldRewriteExpectations } from "#test/support/rewrite-expectations.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { getTokenLabel } from "../support/token-label.ts";
 import { listZoneRecords } from "./support/zone-records.ts";
@@ -160,7 +161,7 @@ for (const file of globSync(join(import.meta.dirname, "scripts/*.txt")).toSorted
   const script = readFileSync(file, "utf8");
   test(`${basename(file)}: ${script.split("\n")[0]?.slice(2)}`, async () => {
     const now = await replay(script);
-    if (process.env["UPDATE"] === "1") writeFileSync(file, now);
+    if (shouldRewriteExpectations()) writeFileSync(file, now);
     expect(now).toBe(readFileSync(file, "utf8"));
   });
 }

@@ -1,6 +1,8 @@
 /** Finds and runs script files. */
+
 import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import { shouldRewriteExpectations } from "#test/support/rewrite-expectations.ts";
 import { type Environment, type Run, runScript } from "./datadriven.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
@@ -25,14 +27,14 @@ export function findScripts(folder: string): string[] {
 }
 
 /**
- * Runs a file. With UPDATE=1, one of our own scripts is rewritten with its actual output. Only commit changes that you
+ * Runs a file. With TEST_REWRITE_EXPECTATIONS=true, one of our own scripts is rewritten with its actual output. Only commit changes that you
  * can explain.
  */
 export function runFile(file: string, environments: readonly Environment[]): Run {
   const text = readFileSync(file, "utf8");
   const run = runScript(relative(ROOT, file), text, environments);
   const isOwn = !relative(OWN_SCRIPTS, file).startsWith("..");
-  if (process.env["UPDATE"] !== "1" || !isOwn || run.text === text) return run;
+  if (!shouldRewriteExpectations() || !isOwn || run.text === text) return run;
   writeFileSync(file, run.text);
   return { text: run.text, differences: [] };
 }
