@@ -1,12 +1,36 @@
 /** The reporter of the tests. A green run prints one screen, and a red run prints its failures last. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { DefaultReporter, type TestCase, type TestModule } from "vitest/node";
+import { DefaultReporter, type TestCase, type TestModule, type TestSpecification } from "vitest/node";
 
 /** `.ci/run` adds up its steps from this file, which holds `PASSED FAILED SKIPPED`. */
 const COUNTS_FILE = join(import.meta.dirname, "../.cache/test-counts.txt");
 
+const PROGRESS_INTERVAL_MS = 10_000;
+
 export class TestReporter extends DefaultReporter {
+  #files = { total: 0, done: 0 };
+  #startedAt = 0;
+  #printedAt = 0;
+
+  override onTestRunStart(specifications: readonly TestSpecification[]): void {
+    super.onTestRunStart(specifications);
+    this.#files = { total: specifications.length, done: 0 };
+    this.#startedAt = performance.now();
+    this.#printedAt = this.#startedAt;
+  }
+
+  /** vitest only shows its progress on a terminal, so a pipe or a CI log gets a line now and then. */
+  override onTestModuleEnd(module: TestModule): void {
+    super.onTestModuleEnd(module);
+    this.#files.done++;
+    const now = performance.now();
+    if (this.isTTY || now - this.#printedAt < PROGRESS_INTERVAL_MS) return;
+    this.#printedAt = now;
+    const seconds = Math.round((now - this.#startedAt) / 1000);
+    this.log(`${this.#files.done} of ${this.#files.total} test files done after ${seconds} s`);
+  }
+
   /** Prints no list of files. `--reporter=verbose` shows every test. */
   protected override printTestModule(): void {}
 
