@@ -9,16 +9,20 @@ const { setUp } = require("./setup/set-up.cjs");
 const [file, ...rest] = process.argv.slice(2);
 
 function start(node) {
-  const args = ["--disable-sigusr1", path.join(ROOT, file), ...rest];
+  // quorate itself starts through its launcher, which uses the build, or at least the compile cache.
+  const useLauncher = file === "src/main.ts" && process.platform !== "win32";
+  const program = useLauncher ? path.join(ROOT, "bin/quorate") : node;
+  const args = useLauncher ? rest : ["--disable-sigusr1", path.join(ROOT, file), ...rest];
+  const env = useLauncher ? { ...process.env, QUORATE_NODE: node } : process.env;
   // Without its third argument, execve drops the whole environment under Node 22.
-  if (process.execve && process.platform !== "win32") process.execve(node, [node, ...args], process.env);
+  if (process.execve && process.platform !== "win32") process.execve(program, [program, ...args], env);
 
   // Node 18 and 20 cannot replace themselves, so they stay as the parent. The handlers come first, because a signal
   // right after the spawn would otherwise orphan the child.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1", "SIGUSR2"])
     process.on(signal, () => child.kill(signal));
-  const child = spawn(node, args, { stdio: "inherit" });
-  child.on("error", (error) => exitWithError(new Error(`cannot start ${node}: ${error.message}`)));
+  const child = spawn(program, args, { env, stdio: "inherit" });
+  child.on("error", (error) => exitWithError(new Error(`cannot start ${program}: ${error.message}`)));
   child.on("exit", (code, signal) => {
     if (signal === null) process.exit(code);
     process.removeAllListeners(signal);

@@ -28,10 +28,13 @@ function hasBundler() {
 /** Runs npm under the given Node, because npm omits optional packages whose "engines" exclude its Node. */
 async function install(node, { dev }) {
   // `npm ci` first empties node_modules, from which a service that `npm start` has started may still load files.
-  const command = !hasBundler() && isInstalled({ dev: false }) ? "install --no-save" : "ci";
+  const isAddition = !hasBundler() && isInstalled({ dev: false });
+  const command = isAddition ? "install --no-save" : "ci";
   const args = [...command.split(" "), dev ? "--include=dev" : "--omit=dev"];
   args.push("--package-lock", "--dry-run=false", "--global=false");
-  if (!(await step(`installing dependencies once (npm ${command})`, () => runNpm(node, args))))
+  let packages = dev ? "all dependencies" : "the service's dependencies";
+  if (isAddition) packages = "the tools for building and testing";
+  if (!(await step(`installing ${packages} (npm ${command})`, () => runNpm(node, args))))
     throw new Error(`\`npm ${command}\` failed; fix the error above and try again`);
 }
 
