@@ -158,6 +158,33 @@ test.for([
 });
 
 test.for([
+  ["http://10.0.0.2:2380", "give each member its own address or port"],
+  ["https://10.0.0.3:2380", "use the same scheme for all members"],
+  ["http://127.0.0.1:2380", "use loopback addresses for all members or for none"],
+] as const)(
+  "no request can put a member at %s, which conflicts with another member",
+  async ([url, advice]) => {
+    const { app, path, edit, read } = await openToken();
+    const before = await read();
+    const moved = `member=b=http://10.0.0.2:2380&member=a=${url}`;
+    const responses = {
+      creation: await app.request(`/new?${moved}`),
+      move: await edit("a", url),
+      addition: await edit("c", url),
+      listWithMove: await app.request(`${path}/members?${moved}`, { method: "PUT" }),
+      listWithAddition: await app.request(`${path}/members?${TWO}&member=c=${url}`, { method: "PUT" }),
+    };
+    for (const [request, response] of Object.entries(responses))
+      expect([request, response.status, await response.text()]).toEqual([
+        request,
+        400,
+        expect.stringContaining(advice),
+      ]);
+    expect(await read()).toEqual(before);
+  },
+);
+
+test.for([
   ["a", undefined, 400, "is the last one"],
   ["x", undefined, 404, 'no member named "x"; its members are a'],
   ["a", "", 400, 'url is ""; give the member'],
