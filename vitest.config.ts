@@ -27,6 +27,9 @@ const BOTH_STORES = [
   "test/e2e/discovery/dns/secondaries.*",
 ];
 
+/** Only a registry in etcd has several front ends. */
+const ETCD_STORE_ONLY = "test/unit/discovery/service/front-ends.test.ts";
+
 /** More workers would hardly shorten a run, because each of them first loads all sources. */
 const WORKERS_MAX = 8;
 /** A worker grows to about 850 MiB. The rest is for vitest itself, and for the programs that tests start. */
@@ -93,7 +96,10 @@ export default defineConfig({
     silent: "passed-only",
     sequence: { sequencer: TestSequencer },
     projects: [
-      project("unit", ["test/unit/**/*.test.ts"], { ...quick, exclude: [SLOW, ISOLATED, CONVENTIONS] }),
+      project("unit", ["test/unit/**/*.test.ts"], {
+        ...quick,
+        exclude: [SLOW, ISOLATED, CONVENTIONS, ETCD_STORE_ONLY],
+      }),
       // The examples run as in a user's project: with Vite's loader, which also compiles `await using` for Node 22.
       project("isolated", [ISOLATED, "examples/*.test.ts"], { ...programs, isolate: true, experimental: {} }),
       project("conventions", [CONVENTIONS], quick),

@@ -113,17 +113,18 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
 });
 
 // These tests do not use the service.
-describe.runIf(STORE === "sqlite").concurrent.each(selectPrograms("etcd 3.5", "etcd 3.4"))(
-  "the harness itself, %s",
-  (_name, found) => {
-    // The same scenario with the protocol's original backend. If this fails, the tests are wrong.
-    test("bootstraps with a token stored in etcd 3.4", async (context) => {
-      const [lab, [etcd, backend]] = openLab(context, requireBoth(found, etcd34));
-      const keeper = await startSingleMember(lab, backend, "keeper");
-      const discovery = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
-      await expectClusterToForm(lab, etcd, discovery);
-      const kept = await etcdctl(lab, backend, [keeper.clientUrl], "2", "ls", "/discovery/my-cluster");
-      expect(kept.split("\n")).toHaveLength(3);
-    });
-  },
-);
+if (STORE === "sqlite")
+  describe.concurrent.each(selectPrograms("etcd 3.5", "etcd 3.4"))(
+    "the harness itself, %s",
+    (_name, found) => {
+      // The same scenario with the protocol's original backend. If this fails, the tests are wrong.
+      test("bootstraps with a token stored in etcd 3.4", async (context) => {
+        const [lab, [etcd, backend]] = openLab(context, requireBoth(found, etcd34));
+        const keeper = await startSingleMember(lab, backend, "keeper");
+        const discovery = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
+        await expectClusterToForm(lab, etcd, discovery);
+        const kept = await etcdctl(lab, backend, [keeper.clientUrl], "2", "ls", "/discovery/my-cluster");
+        expect(kept.split("\n")).toHaveLength(3);
+      });
+    },
+  );

@@ -185,54 +185,64 @@ describe.concurrent("v3 discovery through quorate serve", () => {
 });
 
 // These tests do not use the service.
-describe.runIf(STORE === "sqlite").concurrent("v3 discovery through another server", () => {
-  test("works with a real etcd that compacts its history while a node waits", async (context) => {
-    const [lab, [etcd, node]] = openLab(context, needed);
-    const registry = await startSingleMember(lab, etcd, "registry");
-    const ctl = async (...args: readonly string[]): Promise<string> =>
-      etcdctl(lab, etcd, [registry.clientUrl], "3", ...args);
-    await ctl("put", `${getTokenPrefix("T")}/_config/size`, "3");
-    const log = await bootstrapThree(lab, etcd, node, "T", registry.clientUrl, async () => {
-      for (const value of ["1", "2", "3"]) await ctl("put", "other", value);
-      await ctl("compact", "6");
-      // The revision that the node watches gets compacted. etcd's own client would miss all further members.
-      const again = await startAgain(lab, etcd, registry, { flags: [] });
-      await again.program.waitForOutput(READY);
+if (STORE === "sqlite")
+  describe.concurrent("v3 discovery through another server", () => {
+    test("works with a real etcd that compacts its history while a node waits", async (context) => {
+      const [lab, [etcd, node]] = openLab(context, needed);
+      const registry = await startSingleMember(lab, etcd, "registry");
+      const ctl = async (...args: readonly string[]): Promise<string> =>
+        etcdctl(lab, etcd, [registry.clientUrl], "3", ...args);
+      await ctl("put", `${getTokenPrefix("T")}/_config/size`, "3");
+      const log = await bootstrapThree(lab, etcd, node, "T", registry.clientUrl, async () => {
+        for (const value of ["1", "2", "3"]) await ctl("put", "other", value);
+        await ctl("compact", "6");
+        // The revision that the node watches gets compacted. etcd's own client would miss all further members.
+        const again = await startAgain(lab, etcd, registry, { flags: [] });
+        await again.program.waitForOutput(READY);
+      });
+      expect(log).toContain(IGNORED);
     });
-    expect(log).toContain(IGNORED);
-  });
 
-  test("logs in to a real etcd as --discovery-user, and a wrong --discovery-password stops the node at once", async (context) => {
-    const [lab, [etcd, node]] = openLab(context, needed);
-    const registry = await startSingleMember(lab, etcd, "registry");
-    const ctl = async (...args: readonly string[]): Promise<string> =>
-      etcdctl(lab, etcd, [registry.clientUrl], "3", ...args);
-    await ctl("put", `${getTokenPrefix("T")}/_config/size`, "1");
-    await ctl("user", "add", "root:pw");
-    await ctl("user", "grant-role", "root", "root");
-    await ctl("auth", "enable");
-    // Nothing listens at the first endpoint.
-    const endpoints = `http://127.0.0.1:${await getFreePort()},${registry.clientUrl}`;
-    const flags = ["--discovery-token", "T", "--discovery-endpoints", endpoints, "--discovery-user", "root"];
-    // On a busy machine, checking a password can take longer than the default of two seconds.
-    flags.push("--discovery-dial-timeout=60s");
-    const wrong = await startMember(lab, node, {
-      name: "m1",
-      flags: [...flags, "--discovery-password", "no"],
+    test("logs in to a real etcd as --discovery-user, and a wrong --discovery-password stops the node at once", async (context) => {
+      const [lab, [etcd, node]] = openLab(context, needed);
+      const registry = await startSingleMember(lab, etcd, "registry");
+      const ctl = async (...args: readonly string[]): Promise<string> =>
+        etcdctl(lab, etcd, [registry.clientUrl], "3", ...args);
+      await ctl("put", `${getTokenPrefix("T")}/_config/size`, "1");
+      await ctl("user", "add", "root:pw");
+      await ctl("user", "grant-role", "root", "root");
+      await ctl("auth", "enable");
+      // Nothing listens at the first endpoint.
+      const endpoints = `http://127.0.0.1:${await getFreePort()},${registry.clientUrl}`;
+      const flags = [
+        "--discovery-token",
+        "T",
+        "--discovery-endpoints",
+        endpoints,
+        "--discovery-user",
+        "root",
+      ];
+      // On a busy machine, checking a password can take longer than the default of two seconds.
+      flags.push("--discovery-dial-timeout=60s");
+      const wrong = await startMember(lab, node, {
+        name: "m1",
+        flags: [...flags, "--discovery-password", "no"],
+      });
+      expect(await wrong.program.waitForExit()).toMatchObject({ code: 1 });
+      expect(wrong.program.output).toContain(
+        "etcdserver: authentication failed, invalid user ID or password",
+      );
+      const right = await startMember(lab, node, {
+        name: "m1",
+        flags: [...flags, "--discovery-password", "pw"],
+      });
+      await right.program.waitForOutput(READY);
     });
-    expect(await wrong.program.waitForExit()).toMatchObject({ code: 1 });
-    expect(wrong.program.output).toContain("etcdserver: authentication failed, invalid user ID or password");
-    const right = await startMember(lab, node, {
-      name: "m1",
-      flags: [...flags, "--discovery-password", "pw"],
-    });
-    await right.program.waitForOutput(READY);
-  });
 
-  test("works with a quorate node whose size key was set with etcdctl", async (context) => {
-    const [lab, [etcd, node]] = openLab(context, needed);
-    const registry = await startSingleMember(lab, node, "registry");
-    await etcdctl(lab, etcd, [registry.clientUrl], "3", "put", `${getTokenPrefix("T")}/_config/size`, "3");
-    expect(await bootstrapThree(lab, etcd, node, "T", registry.clientUrl)).toContain(IGNORED);
+    test("works with a quorate node whose size key was set with etcdctl", async (context) => {
+      const [lab, [etcd, node]] = openLab(context, needed);
+      const registry = await startSingleMember(lab, node, "registry");
+      await etcdctl(lab, etcd, [registry.clientUrl], "3", "put", `${getTokenPrefix("T")}/_config/size`, "3");
+      expect(await bootstrapThree(lab, etcd, node, "T", registry.clientUrl)).toContain(IGNORED);
+    });
   });
-});

@@ -380,17 +380,18 @@ test("the changes of a run without secondaries are not missed", async () => {
   expect(await (await start(first.folder)).serve(secondary)).toBe(STORE === "etcd" ? "ixfr" : "axfr");
 });
 
-test.skipIf(STORE !== "etcd")("front ends with different settings never mix their records", async () => {
-  const one = await start();
-  const other = await start(one.folder, { clientPort: 4001 });
-  const secondary = new StrictSecondary();
-  const types: string[] = [];
-  for (const frontEnd of [one, other, one, one, one]) {
-    await createToken(one.discovery);
-    types.push(await frontEnd.serve(secondary));
-  }
-  expect(types).toEqual(["axfr", "axfr", "axfr", "axfr", "ixfr"]);
-});
+if (STORE === "etcd")
+  test("front ends with different settings never mix their records", async () => {
+    const one = await start();
+    const other = await start(one.folder, { clientPort: 4001 });
+    const secondary = new StrictSecondary();
+    const types: string[] = [];
+    for (const frontEnd of [one, other, one, one, one]) {
+      await createToken(one.discovery);
+      types.push(await frontEnd.serve(secondary));
+    }
+    expect(types).toEqual(["axfr", "axfr", "axfr", "axfr", "ixfr"]);
+  });
 
 test.for([
   { what: "the same backup twice", order: [0, 0], ageHours: 0 },
@@ -428,83 +429,84 @@ test.for([
   }
 });
 
-describe.skipIf(STORE !== "sqlite")("with SQLite,", () => {
-  const useFile = <T>(folder: string, work: (db: Database.Database) => T): T => {
-    const db = new Database(join(folder, "registry.db"));
-    try {
-      return work(db);
-    } finally {
-      db.close();
-    }
-  };
-
-  test("a service without secondaries keeps no journal", async () => {
-    const { folder, discovery } = await start(undefined, { hasSecondaries: false });
-    await createToken(discovery);
-    await discovery.close();
-    expect(useFile(folder, (db) => db.prepare("SELECT count(*) FROM journal").pluck().get())).toBe(0);
-  });
-
-  test("a difference can span the wrap-around of the serial", async () => {
-    const first = await start();
-    await first.discovery.close();
-    useFile(first.folder, (db) => db.prepare("UPDATE registry SET last_index = ?").run(2 ** 32 - 5));
-    // At this time, the clock that serials follow shows that index, so the start skips only one serial.
-    vi.useFakeTimers({ toFake: ["Date"], now: (2 ** 32 - 5 + 200 * SERIAL_CYCLE) * 10 });
-    onTestFinished(() => void vi.useRealTimers());
-    const { discovery, serve } = await start(first.folder);
-    const secondary = new StrictSecondary();
-    await serve(secondary);
-    await createTokens(discovery, 5);
-    expect(await serve(secondary)).toBe("ixfr");
-    expect(secondary.serial).toBe(6);
-  });
-
-  test.for(["a backup", "a copy of the file"])(
-    "%s that is restored twice never repeats a serial",
-    async (kind) => {
-      vi.useFakeTimers({ toFake: ["Date"], now: Date.UTC(2026, 5) });
-      onTestFinished(() => void vi.useRealTimers());
-      const original = await start();
-      await createToken(original.discovery);
-      await original.discovery.close();
-      const file = join(original.folder, "registry.db");
-      const saved = join(createTemporaryFolder(), "registry.db");
-      if (kind === "a backup") await backUpSqlite(file, saved);
-      else cpSync(file, saved);
-      const secondary = new StrictSecondary();
-      for (const count of [2, 4]) {
-        vi.setSystemTime(Date.now() + 60_000);
-        const folder = createTemporaryFolder();
-        cpSync(saved, join(folder, "registry.db"));
-        const { discovery, serve } = await start(folder);
-        for (let n = 0; n < count; n++) await createToken(discovery);
-        expect(await serve(secondary)).toBe("axfr");
+if (STORE === "sqlite")
+  describe("with SQLite,", () => {
+    const useFile = <T>(folder: string, work: (db: Database.Database) => T): T => {
+      const db = new Database(join(folder, "registry.db"));
+      try {
+        return work(db);
+      } finally {
+        db.close();
       }
-    },
-  );
+    };
 
-  test("the journal stays bounded, and a transfer that it overtakes is aborted", async () => {
-    const { folder, discovery, primary, serve } = await start();
-    const secondary = new StrictSecondary();
-    await serve(secondary);
-    await createTokens(discovery, 600);
-    const flood = vi.fn<() => Promise<void>>().mockImplementationOnce(async () => {
-      // Each token adds about 13 KB to the journal.
-      for (let round = 0; round < 20; round++) {
-        const changes = Array.from({ length: 100 }, async () => {
-          const { token: own } = await discovery.create({ size: 3 });
-          for (const n of [1, 2])
-            await discovery.register(request(n, { token: own, value: buildLongValue(n) }));
-          await discovery.deleteToken(own);
-        });
-        await Promise.all(changes);
-      }
+    test("a service without secondaries keeps no journal", async () => {
+      const { folder, discovery } = await start(undefined, { hasSecondaries: false });
+      await createToken(discovery);
+      await discovery.close();
+      expect(useFile(folder, (db) => db.prepare("SELECT count(*) FROM journal").pluck().get())).toBe(0);
     });
-    await expect(secondary.refresh(primary, flood)).rejects.toMatchObject({ code: "transfer_too_slow" });
-    await discovery.close();
-    const sum = "SELECT sum(length(published)) FROM journal";
-    expect(useFile(folder, (db) => db.prepare(sum).pluck().get())).toBeLessThan(18 * 2 ** 20);
-    expect(await (await start(folder)).serve(secondary)).toBe("axfr");
+
+    test("a difference can span the wrap-around of the serial", async () => {
+      const first = await start();
+      await first.discovery.close();
+      useFile(first.folder, (db) => db.prepare("UPDATE registry SET last_index = ?").run(2 ** 32 - 5));
+      // At this time, the clock that serials follow shows that index, so the start skips only one serial.
+      vi.useFakeTimers({ toFake: ["Date"], now: (2 ** 32 - 5 + 200 * SERIAL_CYCLE) * 10 });
+      onTestFinished(() => void vi.useRealTimers());
+      const { discovery, serve } = await start(first.folder);
+      const secondary = new StrictSecondary();
+      await serve(secondary);
+      await createTokens(discovery, 5);
+      expect(await serve(secondary)).toBe("ixfr");
+      expect(secondary.serial).toBe(6);
+    });
+
+    test.for(["a backup", "a copy of the file"])(
+      "%s that is restored twice never repeats a serial",
+      async (kind) => {
+        vi.useFakeTimers({ toFake: ["Date"], now: Date.UTC(2026, 5) });
+        onTestFinished(() => void vi.useRealTimers());
+        const original = await start();
+        await createToken(original.discovery);
+        await original.discovery.close();
+        const file = join(original.folder, "registry.db");
+        const saved = join(createTemporaryFolder(), "registry.db");
+        if (kind === "a backup") await backUpSqlite(file, saved);
+        else cpSync(file, saved);
+        const secondary = new StrictSecondary();
+        for (const count of [2, 4]) {
+          vi.setSystemTime(Date.now() + 60_000);
+          const folder = createTemporaryFolder();
+          cpSync(saved, join(folder, "registry.db"));
+          const { discovery, serve } = await start(folder);
+          for (let n = 0; n < count; n++) await createToken(discovery);
+          expect(await serve(secondary)).toBe("axfr");
+        }
+      },
+    );
+
+    test("the journal stays bounded, and a transfer that it overtakes is aborted", async () => {
+      const { folder, discovery, primary, serve } = await start();
+      const secondary = new StrictSecondary();
+      await serve(secondary);
+      await createTokens(discovery, 600);
+      const flood = vi.fn<() => Promise<void>>().mockImplementationOnce(async () => {
+        // Each token adds about 13 KB to the journal.
+        for (let round = 0; round < 20; round++) {
+          const changes = Array.from({ length: 100 }, async () => {
+            const { token: own } = await discovery.create({ size: 3 });
+            for (const n of [1, 2])
+              await discovery.register(request(n, { token: own, value: buildLongValue(n) }));
+            await discovery.deleteToken(own);
+          });
+          await Promise.all(changes);
+        }
+      });
+      await expect(secondary.refresh(primary, flood)).rejects.toMatchObject({ code: "transfer_too_slow" });
+      await discovery.close();
+      const sum = "SELECT sum(length(published)) FROM journal";
+      expect(useFile(folder, (db) => db.prepare(sum).pluck().get())).toBeLessThan(18 * 2 ** 20);
+      expect(await (await start(folder)).serve(secondary)).toBe("axfr");
+    });
   });
-});

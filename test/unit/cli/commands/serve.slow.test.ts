@@ -234,33 +234,32 @@ test("serve reads environment variables, and --help lists them", async () => {
   }
 });
 
-test("a running service's registry is backed up, and restored as `quorate registry backup --help` says", async ({
-  skip,
-}) => {
-  skip(STORE !== "sqlite", "only SQLite is restored by copying a file");
-  const data = folder();
-  const saved = join(folder(), "saved.db");
-  const first = await start(data);
-  const kept = new URL(await (await fetch(`${first.url}/new?size=1`)).text()).pathname;
-  expect(await quorate(["registry", "backup", "--data-dir", data, saved])).toMatchObject({
-    code: 0,
-    stdout: `Registry saved at ${saved}: 1 token, 0 members\n`,
-  });
-  const lost = new URL(await (await fetch(`${first.url}/new?size=1`)).text()).pathname;
-  first.child.kill("SIGKILL");
-  await first.exited;
+// Only SQLite is restored by copying a file.
+if (STORE === "sqlite")
+  test("a running service's registry is backed up, and restored as `quorate registry backup --help` says", async () => {
+    const data = folder();
+    const saved = join(folder(), "saved.db");
+    const first = await start(data);
+    const kept = new URL(await (await fetch(`${first.url}/new?size=1`)).text()).pathname;
+    expect(await quorate(["registry", "backup", "--data-dir", data, saved])).toMatchObject({
+      code: 0,
+      stdout: `Registry saved at ${saved}: 1 token, 0 members\n`,
+    });
+    const lost = new URL(await (await fetch(`${first.url}/new?size=1`)).text()).pathname;
+    first.child.kill("SIGKILL");
+    await first.exited;
 
-  copyFileSync(saved, join(data, "registry.db"));
-  rmSync(join(data, "registry.db-wal"));
-  const second = await start(data);
-  expect((await fetch(second.url + kept)).status).toBe(200);
-  expect((await fetch(second.url + lost)).status).toBe(404);
+    copyFileSync(saved, join(data, "registry.db"));
+    rmSync(join(data, "registry.db-wal"));
+    const second = await start(data);
+    expect((await fetch(second.url + kept)).status).toBe(200);
+    expect((await fetch(second.url + lost)).status).toBe(404);
 
-  expect(await quorate(["registry", "backup", "--data-dir", data])).toMatchObject({
-    code: 2,
-    stderr: "quorate: missing FILE, --to or --backup-from; see `quorate registry backup --help`\n",
+    expect(await quorate(["registry", "backup", "--data-dir", data])).toMatchObject({
+      code: 2,
+      stderr: "quorate: missing FILE, --to or --backup-from; see `quorate registry backup --help`\n",
+    });
   });
-});
 
 test("low limits on open files and on memory are reported at the start", async () => {
   const flags = [

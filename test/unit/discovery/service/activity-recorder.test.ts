@@ -62,13 +62,14 @@ test("the figures are stored within 30 s, and an idle service stores none", asyn
   expect(change).not.toHaveBeenCalled();
 });
 
-test.runIf(STORE === "etcd")("the figures of several front ends add up", async () => {
-  const { discovery, folder, clock } = await open();
-  const all = [discovery, (await open(folder, clock)).discovery, (await open(folder, clock)).discovery];
-  for (const each of all) each.activity.include(() => ({ queries: 7 }));
-  await Promise.all(all.map((each) => each.activity.save()));
-  for (const each of all) expect(await readTotals(each)).toEqual({ queries: 21 });
-});
+if (STORE === "etcd")
+  test("the figures of several front ends add up", async () => {
+    const { discovery, folder, clock } = await open();
+    const all = [discovery, (await open(folder, clock)).discovery, (await open(folder, clock)).discovery];
+    for (const each of all) each.activity.include(() => ({ queries: 7 }));
+    await Promise.all(all.map((each) => each.activity.save()));
+    for (const each of all) expect(await readTotals(each)).toEqual({ queries: 21 });
+  });
 
 test("an hour replaces the record from 31 days earlier", async () => {
   const { discovery, registry, clock } = await open();

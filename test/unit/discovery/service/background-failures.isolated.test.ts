@@ -67,23 +67,22 @@ test.for([
   expect(lines).toMatchObject(logged);
 });
 
-test("a service that cannot store the time logs that and continues, and closes its registry only once", async ({
-  skip,
-}) => {
-  skip(STORE !== "sqlite", "the etcd client has timers of its own");
-  const { lines, logger } = openLog();
-  const registry = await openTestRegistry(createTemporaryFolder());
-  stopClock("setInterval", "clearInterval");
-  const discovery = await createDiscovery({ registry, logger });
-  onTestFinished(() => discovery.close());
-  const saveTime = vi.spyOn(registry, "saveTime");
-  for (const cause of ["an outage", "a full disk"] as const) {
-    saveTime.mockRejectedValueOnce(ERRORS[cause]);
-    await discovery.saveTime();
-  }
-  expect(lines).toMatchObject([{ level: "warn", error: expect.stringContaining("disk full") as string }]);
+// The etcd client has timers of its own.
+if (STORE === "sqlite")
+  test("a service that cannot store the time logs that and continues, and closes its registry only once", async () => {
+    const { lines, logger } = openLog();
+    const registry = await openTestRegistry(createTemporaryFolder());
+    stopClock("setInterval", "clearInterval");
+    const discovery = await createDiscovery({ registry, logger });
+    onTestFinished(() => discovery.close());
+    const saveTime = vi.spyOn(registry, "saveTime");
+    for (const cause of ["an outage", "a full disk"] as const) {
+      saveTime.mockRejectedValueOnce(ERRORS[cause]);
+      await discovery.saveTime();
+    }
+    expect(lines).toMatchObject([{ level: "warn", error: expect.stringContaining("disk full") as string }]);
 
-  const close = vi.spyOn(registry, "close");
-  await Promise.all([discovery.close(), discovery.close()]);
-  expect([close.mock.calls.length, vi.getTimerCount()]).toEqual([1, 0]);
-});
+    const close = vi.spyOn(registry, "close");
+    await Promise.all([discovery.close(), discovery.close()]);
+    expect([close.mock.calls.length, vi.getTimerCount()]).toEqual([1, 0]);
+  });

@@ -37,12 +37,14 @@ test("a backup's time is recorded whether the service runs or not", async () => 
   expect((await (await open(folder)).discovery.activity.read()).lastBackupAt).toBe(2000);
 });
 
-test("front ends of one registry warn about each other's access flags", async ({ skip }) => {
-  skip(STORE !== "etcd", "only etcd has several front ends");
-  const folder = createTemporaryFolder();
-  const strict = await open(folder, "--require-owner-key");
-  const lax = await open(folder);
-  await strict.discovery.saveTime();
-  await expect.poll(() => strict.logged.join()).toContain("--require-owner-key is false there and true here");
-  await expect.poll(() => lax.logged.join()).toContain("--require-owner-key is true there and false here");
-});
+if (STORE === "etcd")
+  test("front ends of one registry warn about each other's access flags", async () => {
+    const folder = createTemporaryFolder();
+    const strict = await open(folder, "--require-owner-key");
+    const lax = await open(folder);
+    await strict.discovery.saveTime();
+    await expect
+      .poll(() => strict.logged.join())
+      .toContain("--require-owner-key is false there and true here");
+    await expect.poll(() => lax.logged.join()).toContain("--require-owner-key is true there and false here");
+  });

@@ -70,14 +70,14 @@ test("an idempotency key whose tombstone was dropped creates a token with anothe
   expect(again.cluster.token).not.toBe(cluster.token);
 });
 
-test("front ends that race with one idempotency key create one token", async ({ skip }) => {
-  skip(STORE !== "etcd", "only etcd has several front ends");
-  const { open } = setUp();
-  const frontEnds = [await open(), await open(), await open()];
-  const results = await Promise.all([...frontEnds, ...frontEnds].map((each) => each.createOnce(REQUEST)));
-  expect(new Set(results.map(({ cluster }) => cluster.token)).size).toBe(1);
-  expect(results.filter(({ created }) => created)).toHaveLength(1);
-});
+if (STORE === "etcd")
+  test("front ends that race with one idempotency key create one token", async () => {
+    const { open } = setUp();
+    const frontEnds = [await open(), await open(), await open()];
+    const results = await Promise.all([...frontEnds, ...frontEnds].map((each) => each.createOnce(REQUEST)));
+    expect(new Set(results.map(({ cluster }) => cluster.token)).size).toBe(1);
+    expect(results.filter(({ created }) => created)).toHaveLength(1);
+  });
 
 test("requests that race with one key and different lists all get the same DNS token", async () => {
   const { open } = setUp();

@@ -1,15 +1,13 @@
 /** A client must not notice that its requests reach different front ends, even if the watch of one is behind. */
-import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { type Intercept, openTestRegistry, STORE } from "#test/support/test-store.ts";
+import { type Intercept, openTestRegistry } from "#test/support/test-store.ts";
 import { awaitRejection, getNodeId, HOUR_MS, NOW, request } from "../support/make.ts";
 
 const token = "discovery/a" as Token;
-
-beforeEach(({ skip }) => skip(STORE !== "etcd", "only etcd has several front ends"));
 
 /** The watch of `lagging` delivers nothing before `catchUp`. */
 async function openPair() {

@@ -117,8 +117,6 @@ async function waitForPolls(discovery: Discovery, count = 1): Promise<void> {
   await expect.poll(() => discovery.waiting, { interval: 1 }).toBe(count);
 }
 
-const SQLITE_BATCHES = "only SQLite commits one batch at a time, as a whole";
-
 const diskFull = new EnvironmentError("disk_full", "the disk is full");
 
 describe("batching", () => {
@@ -138,41 +136,38 @@ describe("batching", () => {
     expect((await create(discovery)).token).toMatch(/^[0-9a-f]{32}$/);
   });
 
-  test("commits a lone client's changes in the next turn, without a pause", async ({ skip }) => {
-    skip(STORE !== "sqlite", SQLITE_BATCHES);
-    const { discovery } = await setUp();
-    const now = vi.spyOn(performance, "now").mockReturnValue(0);
-    onTestFinished(() => now.mockRestore());
-    for (let n = 0; n < 5; n++) expect(await isSettledNow(create(discovery))).toBe(true);
-  });
+  // Only SQLite commits one batch at a time, as a whole.
+  if (STORE === "sqlite")
+    test("commits a lone client's changes in the next turn, without a pause", async () => {
+      const { discovery } = await setUp();
+      const now = vi.spyOn(performance, "now").mockReturnValue(0);
+      onTestFinished(() => now.mockRestore());
+      for (let n = 0; n < 5; n++) expect(await isSettledNow(create(discovery))).toBe(true);
+    });
 
-  test("commits a lone cluster's changes without a pause, even if its members write together", async ({
-    skip,
-  }) => {
-    skip(STORE !== "sqlite", SQLITE_BATCHES);
-    const { discovery } = await setUp();
-    const now = vi.spyOn(performance, "now").mockReturnValue(0);
-    onTestFinished(() => now.mockRestore());
-    const { token } = await create(discovery, 5);
-    await Promise.all([1, 2, 3, 4].map((n) => joinAs(discovery, token, n)));
-    expect(await isSettledNow(joinAs(discovery, token, 5))).toBe(true);
-  });
+  if (STORE === "sqlite")
+    test("commits a lone cluster's changes without a pause, even if its members write together", async () => {
+      const { discovery } = await setUp();
+      const now = vi.spyOn(performance, "now").mockReturnValue(0);
+      onTestFinished(() => now.mockRestore());
+      const { token } = await create(discovery, 5);
+      await Promise.all([1, 2, 3, 4].map((n) => joinAs(discovery, token, n)));
+      expect(await isSettledNow(joinAs(discovery, token, 5))).toBe(true);
+    });
 
-  test("lets the requests of several turns share a commit while several clients are writing", async ({
-    skip,
-  }) => {
-    skip(STORE !== "sqlite", SQLITE_BATCHES);
-    const { discovery, store } = await setUp();
-    const now = vi.spyOn(performance, "now").mockReturnValue(0);
-    onTestFinished(() => now.mockRestore());
-    const requests: Promise<unknown>[] = [];
-    for (let turn = 0; turn < 50; turn++) {
-      requests.push(create(discovery), create(discovery), create(discovery));
-      await nextTurn();
-    }
-    await Promise.all(requests);
-    expect(store.batches.length).toBeLessThan(50);
-  });
+  if (STORE === "sqlite")
+    test("lets the requests of several turns share a commit while several clients are writing", async () => {
+      const { discovery, store } = await setUp();
+      const now = vi.spyOn(performance, "now").mockReturnValue(0);
+      onTestFinished(() => now.mockRestore());
+      const requests: Promise<unknown>[] = [];
+      for (let turn = 0; turn < 50; turn++) {
+        requests.push(create(discovery), create(discovery), create(discovery));
+        await nextTurn();
+      }
+      await Promise.all(requests);
+      expect(store.batches.length).toBeLessThan(50);
+    });
 
   test("commits nothing for a rejected request", async () => {
     const { discovery, store } = await setUp();
@@ -324,27 +319,29 @@ describe("a disk failure", () => {
     });
   });
 
-  test("is not logged for every batch, because the log may be on the same disk", async ({ skip }) => {
-    skip(STORE !== "sqlite", "only SQLite can share a disk with the log");
-    const lines: string[] = [];
-    const { discovery, store } = await setUp({ logger: createLogger("info", (line) => lines.push(line)) });
-    store.failure = diskFull;
-    for (let n = 0; n < 20; n++) await Promise.allSettled([create(discovery)]);
-    const failures = lines.filter((line) => line.includes("a batch of changes could not be stored"));
-    // The failure is logged at most once a second, and on a slow machine twenty batches may take more than a second.
-    expect(failures.length).toBeLessThan(10);
-    expect(failures[0]).toContain("the disk is full");
-  });
+  // Only SQLite can share a disk with the log.
+  if (STORE === "sqlite")
+    test("is not logged for every batch, because the log may be on the same disk", async () => {
+      const lines: string[] = [];
+      const { discovery, store } = await setUp({ logger: createLogger("info", (line) => lines.push(line)) });
+      store.failure = diskFull;
+      for (let n = 0; n < 20; n++) await Promise.allSettled([create(discovery)]);
+      const failures = lines.filter((line) => line.includes("a batch of changes could not be stored"));
+      // The failure is logged at most once a second, and on a slow machine twenty batches may take more than a second.
+      expect(failures.length).toBeLessThan(10);
+      expect(failures[0]).toContain("the disk is full");
+    });
 
-  test("does not lead to reuse of the lost batch's indexes", async ({ skip }) => {
-    skip(STORE !== "sqlite", "only SQLite shares its indexes between tokens");
-    const { discovery, store } = await setUp();
-    store.failure = diskFull;
-    await Promise.allSettled([create(discovery), create(discovery)]);
-    store.failure = undefined;
-    expect((await create(discovery)).createdIndex).toBe(4);
-    expectSharedIndex(discovery, 4);
-  });
+  // Only SQLite shares its indexes between tokens.
+  if (STORE === "sqlite")
+    test("does not lead to reuse of the lost batch's indexes", async () => {
+      const { discovery, store } = await setUp();
+      store.failure = diskFull;
+      await Promise.allSettled([create(discovery), create(discovery)]);
+      store.failure = undefined;
+      expect((await create(discovery)).createdIndex).toBe(4);
+      expectSharedIndex(discovery, 4);
+    });
 
   test("also fails the requests that were decided on top of the lost batch", async () => {
     const { discovery, store } = await setUp();
@@ -751,38 +748,39 @@ describe("closing the service", () => {
   });
 });
 
-test("a change that the store rejects fails only the later changes of the same token", async ({ skip }) => {
-  skip(STORE !== "sqlite", SQLITE_BATCHES);
-  const first = await setUp();
-  const a = (await create(first.discovery)).token;
-  const b = (await create(first.discovery)).token;
-  await first.discovery.close();
-  // With this index, a record that lists m2 conflicts with the other token.
-  new Database(join(first.folder, "registry.db"))
-    .exec(`CREATE UNIQUE INDEX bug ON tokens (network) WHERE token = '${b}' OR instr(record, '"m2"')`)
-    .close();
-  const { discovery, store } = await setUp({}, first.folder);
-  store.holding = true;
-  const batch = [
-    joinAs(discovery, a, 1),
-    joinAs(discovery, a, 2),
-    joinAs(discovery, a, 3),
-    joinAs(discovery, b, 4),
-  ];
-  await store.waitForBatch(1);
-  const outcomes = Promise.allSettled([...batch, joinAs(discovery, a, 5), joinAs(discovery, b, 6)]);
-  store.holding = false;
-  store.release();
-  const accepted = (await outcomes).flatMap((outcome) =>
-    outcome.status === "fulfilled" ? outcome.value.member.name : [],
-  );
-  expect(accepted).toEqual(["m1", "m4", "m6"]);
-  expect(await joinAs(discovery, a, 3)).toMatchObject({ created: true, rank: 1 });
-  expect(await listClusters(discovery)).toMatchObject([
-    { members: [{ name: "m1" }, { name: "m3" }] },
-    { members: [{ name: "m4" }, { name: "m6" }] },
-  ]);
-});
+// Only SQLite commits one batch at a time, as a whole.
+if (STORE === "sqlite")
+  test("a change that the store rejects fails only the later changes of the same token", async () => {
+    const first = await setUp();
+    const a = (await create(first.discovery)).token;
+    const b = (await create(first.discovery)).token;
+    await first.discovery.close();
+    // With this index, a record that lists m2 conflicts with the other token.
+    new Database(join(first.folder, "registry.db"))
+      .exec(`CREATE UNIQUE INDEX bug ON tokens (network) WHERE token = '${b}' OR instr(record, '"m2"')`)
+      .close();
+    const { discovery, store } = await setUp({}, first.folder);
+    store.holding = true;
+    const batch = [
+      joinAs(discovery, a, 1),
+      joinAs(discovery, a, 2),
+      joinAs(discovery, a, 3),
+      joinAs(discovery, b, 4),
+    ];
+    await store.waitForBatch(1);
+    const outcomes = Promise.allSettled([...batch, joinAs(discovery, a, 5), joinAs(discovery, b, 6)]);
+    store.holding = false;
+    store.release();
+    const accepted = (await outcomes).flatMap((outcome) =>
+      outcome.status === "fulfilled" ? outcome.value.member.name : [],
+    );
+    expect(accepted).toEqual(["m1", "m4", "m6"]);
+    expect(await joinAs(discovery, a, 3)).toMatchObject({ created: true, rank: 1 });
+    expect(await listClusters(discovery)).toMatchObject([
+      { members: [{ name: "m1" }, { name: "m3" }] },
+      { members: [{ name: "m4" }, { name: "m6" }] },
+    ]);
+  });
 
 test.for([{ purpose: "deletion", time: NOW } as const, signedRegistration(NOW, 1), descriptor(NOW)])(
   "an attacker's $purpose changes no token, even if it gets past the verification",

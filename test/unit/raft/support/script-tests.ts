@@ -23,10 +23,10 @@ export function testScripts(environment: Environment): void {
     });
   });
 
+  if (!hasReference) return;
   describe(`the reference's ${environment.name} scripts`, () => {
-    test.runIf(hasReference)("are found if the folder of reference scripts exists", () =>
-      expect(scripts(REFERENCE_SCRIPTS)).not.toEqual([]),
-    );
+    test("are found if the folder of reference scripts exists", () =>
+      expect(scripts(REFERENCE_SCRIPTS)).not.toEqual([]));
     test.each(scripts(REFERENCE_SCRIPTS))("$name", ({ file }) => {
       const { printed, expected } = collectDifferences(file);
       expect(printed).toEqual(expected);

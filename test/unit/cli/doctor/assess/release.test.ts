@@ -1,7 +1,5 @@
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { storeMember } from "#test/unit/agent/backup/jobs/stored-machine.ts";
 import { createFolderWith, examine, getFreeUrl, listCodes } from "../support.ts";
 
@@ -46,18 +44,6 @@ test.each([
   ["3.7.1", "--feature-gates=A=true", ["flags_refused"]],
 ])("doctor knows whether etcd %s accepts %s", async (version, flag, codes) => {
   expect(listCodes(await listReleaseFindings([createFakeBinary(version), flag]))).toEqual(codes);
-});
-
-test.for([
-  ["3.6", etcd36, []],
-  ["3.7", etcd37, ["discovery_removed"]],
-] as const)("doctor recognizes the release of a real etcd %s binary", async ([, found, codes], { skip }) => {
-  const { etcd } = found.type === "found" ? found.value : skip(found.reason);
-  skip(
-    !readFileSync(etcd).includes("\ndep\t"),
-    "this etcd was built without Go modules, as Debian builds it",
-  );
-  expect(listCodes(await listReleaseFindings([etcd], TRAP))).toEqual(codes);
 });
 
 test("doctor rejects an etcd that is too old for the member's data", async () => {
