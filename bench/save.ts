@@ -26,6 +26,13 @@ const OVERVIEW = [
         title: "whole bootstraps, 32 at once, --store sqlite",
         label: "Cluster bootstraps",
         detail: "32 at once",
+        rival: "discoveryserver",
+        verdicts: SPEED,
+      },
+      {
+        title: "whole bootstraps, 32 at once, --store sqlite",
+        label: "Cluster bootstraps",
+        detail: "32 at once",
         rival: "etcd-discovery",
         verdicts: SPEED,
       },
@@ -97,8 +104,10 @@ export function saveOverview(folder: string): void {
     const rows = [];
     for (const row of section.rows) {
       const comparison = all.find(({ title }) => title === row.title);
-      if (comparison === undefined || comparison.lines.length < 2) return;
-      rows.push({ ...row, comparison });
+      const [ours, ...others] = comparison?.lines ?? [];
+      const theirs = others.find(({ server }) => server.split(" ", 1)[0] === row.rival);
+      if (comparison === undefined || ours === undefined || theirs === undefined) return;
+      rows.push({ ...row, comparison: { ...comparison, lines: [ours, theirs] } });
       conditions ||= describeConditions(comparison.figures);
     }
     sections.push({ heading: section.heading, rows });

@@ -1,4 +1,4 @@
-/** Starts real etcd nodes: as a competitor, and as the store of quorate or etcd-discovery. */
+/** Starts real etcd nodes: as a competitor, and as the store of a discovery service. */
 import { findFreePort, type Running } from "../processes.ts";
 import { createServerFolder, type Run } from "../run.ts";
 import { findNewestEtcd } from "./nodes.ts";

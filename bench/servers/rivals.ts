@@ -1,42 +1,71 @@
-/** Debian's etcd-discovery, the program behind discovery.etcd.io, over a real etcd. */
+/**
+ * The other discovery services, each over a real etcd. etcd-io/discoveryserver runs discovery.etcd.io, and Debian's
+ * etcd-discovery is its predecessor from 2019. Both take the same flags.
+ */
 import { captureOutput, findFreePort, findProgram } from "../processes.ts";
 import type { Run } from "../run.ts";
-import { type Etcd, findEtcdVersion, startEtcd } from "./etcd.ts";
+import { type Etcd, findEtcdVersion } from "./etcd.ts";
 
-export interface EtcdDiscovery {
-  readonly url: string;
-  /** The process IDs of the service and, unless it is shared, of its etcd. */
-  readonly pids: readonly number[];
+export interface Rival {
+  /** The program's own name, which also keeps its data folders apart from the other's. */
+  readonly key: string;
+  /** The name in the report. */
+  readonly name: string;
+  readonly program: string;
 }
 
-/** Returns the reason why etcd-discovery cannot run here, if there is one. */
-export function explainMissingEtcdDiscovery(): string | undefined {
-  if (findProgram("discovery.etcd.io") === undefined) {
-    return "etcd-discovery: discovery.etcd.io is not installed (Debian package etcd-discovery)";
+export interface Rivals {
+  readonly rivals: readonly Rival[];
+  /** Says for each of the others why `subject` cannot be compared with it. */
+  readonly missing: readonly string[];
+}
+
+export function findRivals(subject: string): Rivals {
+  const etcdVersion = findEtcdVersion();
+  if (etcdVersion === undefined)
+    return {
+      rivals: [],
+      missing: [`${subject} against other services: they need etcd (Debian package etcd-server)`],
+    };
+  const candidates = [
+    {
+      key: "discoveryserver",
+      title: "discoveryserver",
+      path: process.env["DISCOVERYSERVER"] ?? "",
+      advice: "set DISCOVERYSERVER to the program of etcd-io/discoveryserver",
+    },
+    {
+      key: "etcd-discovery",
+      title: `etcd-discovery ${readPackageVersion("etcd-discovery") ?? "?"}`,
+      path: "discovery.etcd.io",
+      advice: "install the Debian package etcd-discovery",
+    },
+  ];
+  const rivals: Rival[] = [];
+  const missing: string[] = [];
+  for (const { key, title, path, advice } of candidates) {
+    const program = path === "" ? undefined : findProgram(path);
+    if (program === undefined) missing.push(`${subject} against ${key}: ${advice}`);
+    else rivals.push({ key, name: `${title} over etcd ${etcdVersion}`, program });
   }
-  return findEtcdVersion() === undefined
-    ? "etcd-discovery: needs etcd (Debian package etcd-server)"
-    : undefined;
+  return { rivals, missing };
 }
 
-/** The version comes from dpkg, because the program does not print one. */
-export function getEtcdDiscoveryName(): string {
-  const version = /^Version: ([\d.]+)/m.exec(captureOutput("dpkg-query", ["-s", "etcd-discovery"]))?.[1];
-  return `etcd-discovery ${version ?? "?"} over etcd ${findEtcdVersion() ?? "?"}`;
+/** Neither program prints its version. */
+function readPackageVersion(name: string): string | undefined {
+  return /^Version: ([\d.]+)/m.exec(captureOutput("dpkg-query", ["-s", name]))?.[1];
 }
 
-/** Starts the service over an etcd of its own. */
-export async function startEtcdDiscovery(run: Run, name: string): Promise<EtcdDiscovery> {
-  const backend = await startEtcd(run, name);
-  const { url, pids } = await startEtcdDiscoveryOver(run, backend);
-  return { url, pids: [...pids, backend.pid] };
-}
-
-export async function startEtcdDiscoveryOver(run: Run, backend: Etcd): Promise<EtcdDiscovery> {
+/** Returns the service's URL, and its process IDs without etcd's. */
+export async function startRival(
+  run: Run,
+  { program }: Rival,
+  backend: Etcd,
+): Promise<{ url: string; pids: readonly number[] }> {
   const url = `http://127.0.0.1:${await findFreePort()}`;
   const { pid } = await run.processes.start(
     "server",
-    "discovery.etcd.io",
+    program,
     ["--etcd", backend.url, "--host", url, "--addr", new URL(url).host],
     async () => (await fetch(`${url}/robots.txt`)).ok,
   );

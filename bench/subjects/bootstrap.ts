@@ -6,12 +6,8 @@ import { alternate, computeMedian, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
 import { type Checkout, findBaseline, THIS_CHECKOUT } from "../servers/checkout.ts";
 import { startEtcd } from "../servers/etcd.ts";
-import {
-  explainMissingEtcdDiscovery,
-  getEtcdDiscoveryName,
-  startEtcdDiscoveryOver,
-} from "../servers/etcd-discovery.ts";
 import { startFilledQuorate } from "../servers/quorate.ts";
+import { findRivals, type Rival, startRival } from "../servers/rivals.ts";
 
 /** Each bootstrap has up to three connections, so this is about the 100 connections of the other subjects. */
 const CONCURRENCY = 32;
@@ -28,14 +24,14 @@ interface Contender {
 }
 
 export async function measureBootstraps(run: Run, store: Store): Promise<Report> {
-  const reason = explainMissingEtcdDiscovery();
-  if (reason !== undefined) return { comparisons: [], missing: [`whole bootstraps against ${reason}`] };
-  const contenders = await startContenders(run, store);
+  const { rivals, missing } = findRivals("whole bootstraps");
+  if (rivals.length === 0) return { comparisons: [], missing };
+  const contenders = await startContenders(run, store, rivals);
   for (const contender of contenders) await measure(run, contender, CONCURRENCY);
   const many = await compare(run, contenders, store, CONCURRENCY);
   // Most services are idle, so their users notice the time of one bootstrap rather than the rate of many.
   const one = await compare(run, contenders, store, 1);
-  return { comparisons: [many.comparison, one.comparison], tables: [many.table], missing: [] };
+  return { comparisons: [many.comparison, one.comparison], tables: [many.table], missing };
 }
 
 async function compare(run: Run, contenders: readonly Contender[], store: Store, concurrency: number) {
@@ -63,21 +59,25 @@ async function compare(run: Run, contenders: readonly Contender[], store: Store,
 }
 
 /** Each service has an etcd of its own, so that it does not pay for the other's watches and history. */
-async function startContenders(run: Run, store: Store): Promise<readonly Contender[]> {
+async function startContenders(
+  run: Run,
+  store: Store,
+  rivals: readonly Rival[],
+): Promise<readonly Contender[]> {
   const startCheckout = async (checkout: Checkout): Promise<Contender> => {
     const name = `bootstrap-${store}-${checkout.key}`;
     const etcd = store === "etcd" ? await startEtcd(run, name) : undefined;
     const { url, pids } = await startFilledQuorate(run, name, etcd, checkout);
     return { name: checkout.name, url, pids, etcdPids: etcd === undefined ? [] : [etcd.pid] };
   };
+  const contenders = [await startCheckout(THIS_CHECKOUT)];
+  for (const rival of rivals) {
+    const etcd = await startEtcd(run, `bootstrap-${store}-${rival.key}`);
+    contenders.push({ name: rival.name, ...(await startRival(run, rival, etcd)), etcdPids: [etcd.pid] });
+  }
   const baseline = findBaseline(run);
-  const theirs = await startEtcd(run, `bootstrap-${store}-peer`);
-  const peer = await startEtcdDiscoveryOver(run, theirs);
-  return [
-    await startCheckout(THIS_CHECKOUT),
-    { name: getEtcdDiscoveryName(), ...peer, etcdPids: [theirs.pid] },
-    ...(baseline === undefined ? [] : [await startCheckout(baseline)]),
-  ];
+  if (baseline !== undefined) contenders.push(await startCheckout(baseline));
+  return contenders;
 }
 
 async function measure(run: Run, { name, url, pids, etcdPids }: Contender, concurrency: number) {

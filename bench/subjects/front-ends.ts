@@ -1,8 +1,7 @@
 /**
- * Measures `/new` on one, two and three front ends with `--store etcd`, and on etcd-discovery, all over the same etcd. The
+ * Measures `/new` on one, two and three front ends with `--store etcd`, and on the rivals, all over the same etcd. The
  * CPU time of front ends and etcd is reported separately, so that a machine with few cores still shows which one is the limit.
  */
-import { must } from "#lib/assert.ts";
 import { plural } from "#lib/plural.ts";
 import { readCpuSeconds } from "../processes.ts";
 import { isBaseline, type Report } from "../report.ts";
@@ -10,12 +9,8 @@ import { alternate, computeMedian, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
 import { findBaseline } from "../servers/checkout.ts";
 import { startEtcd } from "../servers/etcd.ts";
-import {
-  explainMissingEtcdDiscovery,
-  getEtcdDiscoveryName,
-  startEtcdDiscoveryOver,
-} from "../servers/etcd-discovery.ts";
 import { startFilledQuorate, startQuorate } from "../servers/quorate.ts";
+import { findRivals, type Rival, startRival } from "../servers/rivals.ts";
 import { runWrk } from "../wrk.ts";
 import { MEMBERS } from "../zone.ts";
 
@@ -38,18 +33,20 @@ interface Throughput {
 }
 
 export async function measureNewOverEtcd(run: Run): Promise<Report> {
-  const reason = explainMissingEtcdDiscovery();
-  if (reason !== undefined) return { comparisons: [], missing: [`new/etcd against ${reason}`] };
-  return compareThroughput(run, await startContenders(run));
+  const { rivals, missing } = findRivals("new/etcd");
+  if (rivals.length === 0) return { comparisons: [], missing };
+  const report = await compareThroughput(run, await startContenders(run, rivals), rivals.length);
+  return { ...report, missing };
 }
 
-/** Returns etcd-discovery as the first contender. */
-async function startContenders(run: Run): Promise<readonly Contender[]> {
+/** Returns the rivals first. */
+async function startContenders(run: Run, rivals: readonly Rival[]): Promise<readonly Contender[]> {
   const etcd = await startEtcd(run, "new-store");
-  const peer = await startEtcdDiscoveryOver(run, etcd);
-  const contenders: Contender[] = [
-    { name: getEtcdDiscoveryName(), urls: [peer.url], pids: peer.pids, etcdPid: etcd.pid },
-  ];
+  const contenders: Contender[] = [];
+  for (const rival of rivals) {
+    const { url, pids } = await startRival(run, rival, etcd);
+    contenders.push({ name: rival.name, urls: [url], pids, etcdPid: etcd.pid });
+  }
   for (const count of [1, 2, 3]) {
     // Each group has its own prefix. Otherwise the idle front ends would receive every change.
     const group = await Promise.all(
@@ -72,7 +69,11 @@ async function startContenders(run: Run): Promise<readonly Contender[]> {
   return contenders;
 }
 
-async function compareThroughput(run: Run, contenders: readonly Contender[]): Promise<Report> {
+async function compareThroughput(
+  run: Run,
+  contenders: readonly Contender[],
+  rivalCount: number,
+): Promise<Omit<Report, "missing">> {
   // Every front end must compile its own hot code, so a larger group needs a longer warm-up.
   for (const contender of contenders)
     await createTokens({ ...run, seconds: run.seconds * contender.urls.length }, contender);
@@ -81,10 +82,11 @@ async function compareThroughput(run: Run, contenders: readonly Contender[]): Pr
     printProgress(`  /new: ${contender.name} ${JSON.stringify(measured)}`);
     return measured;
   });
-  const [peer, ...others] = contenders.map(({ name }, at) => ({
+  const lines = contenders.map(({ name }, at) => ({
     server: name,
     sample: summarizeRounds(rounds[at] ?? []),
   }));
+  const others = lines.slice(rivalCount);
   const groups = others.filter(({ server }) => !isBaseline(server));
   // The baseline has one front end, like the first group.
   const baseline = others.filter(({ server }) => isBaseline(server));
@@ -92,11 +94,7 @@ async function compareThroughput(run: Run, contenders: readonly Contender[]): Pr
     title: `/new, ${CONNECTIONS} connections, ${server.replace("quorate, ", "")}`,
     unit: "/s",
     better: "more" as const,
-    lines: [
-      { server, sample },
-      must(peer, () => "etcd-discovery is the first contender"),
-      ...(at === 0 ? baseline : []),
-    ],
+    lines: [{ server, sample }, ...lines.slice(0, rivalCount), ...(at === 0 ? baseline : [])],
   }));
   const rows = contenders.map(({ name }, at) => ({
     server: name,
@@ -106,7 +104,6 @@ async function compareThroughput(run: Run, contenders: readonly Contender[]): Pr
   return {
     comparisons,
     tables: [{ title: "/new over the same etcd: CPU time per request", rows }],
-    missing: [],
   };
 }
 

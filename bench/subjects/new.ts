@@ -6,12 +6,8 @@ import { alternate, type Measured, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
 import { type Checkout, findBaseline, THIS_CHECKOUT } from "../servers/checkout.ts";
 import { findEtcdVersion, startEtcd } from "../servers/etcd.ts";
-import {
-  explainMissingEtcdDiscovery,
-  getEtcdDiscoveryName,
-  startEtcdDiscovery,
-} from "../servers/etcd-discovery.ts";
 import { startFilledQuorate } from "../servers/quorate.ts";
+import { findRivals, startRival } from "../servers/rivals.ts";
 import { type HttpLoad, runWrk } from "../wrk.ts";
 
 interface Contender {
@@ -46,15 +42,15 @@ async function startServices(run: Run): Promise<{ contenders: Contender[]; missi
     return { name: checkout.name, pids, load: { url: `${url}/new?size=3` } };
   };
   const contenders = [await startCheckout(THIS_CHECKOUT)];
-  const reason = explainMissingEtcdDiscovery();
-  if (reason === undefined) {
-    const peer = await startEtcdDiscovery(run, "new-etcd-discovery");
-    const load = { url: `${peer.url}/new?size=3` };
-    contenders.push({ name: getEtcdDiscoveryName(), pids: peer.pids, load });
+  const { rivals, missing } = findRivals("/new");
+  for (const rival of rivals) {
+    const etcd = await startEtcd(run, `new-${rival.key}`);
+    const { url, pids } = await startRival(run, rival, etcd);
+    contenders.push({ name: rival.name, pids: [...pids, etcd.pid], load: { url: `${url}/new?size=3` } });
   }
   const baseline = findBaseline(run);
   if (baseline !== undefined) contenders.push(await startCheckout(baseline));
-  return { contenders, missing: reason === undefined ? [] : [`/new against ${reason}`] };
+  return { contenders, missing: [...missing] };
 }
 
 async function measureRounds(
