@@ -113,6 +113,8 @@ const HITS_MAX = 15;
 const ROWS_PER_PAGE_MAX = 3;
 /** The level of the headings that quote a message, on the pages of errors. */
 const MESSAGE_DEPTH = 3;
+/** These sections only point to other pages. */
+const LINK_SECTIONS = new Set(["Next steps", "See also"]);
 /** Most readers host the service or boot etcd through it. Those guides and Troubleshoot have the weight 1. */
 const FOLDER_WEIGHTS: Readonly<Record<string, number>> = {
   cluster: 0.7,
@@ -181,7 +183,9 @@ export class SearchIndex {
       .map((result) => {
         const entry = must(this.#entries[result.id], () => `the search index has no entry ${result.id}`);
         const hit = { ...entry, terms: new Set(result.terms) };
-        return { hit, score: result.score * computeWeight(hit, query) };
+        // The library already rewards each further term that matches, but too little against one word in a title.
+        const score = result.score * Math.sqrt(result.queryTerms.length);
+        return { hit, score: score * computeWeight(hit, query) };
       })
       .toSorted((a, b) => b.score - a.score)
       .map(({ hit }) => hit)
@@ -201,14 +205,17 @@ function computeWeight({ page, title, depth, terms }: SearchHit, query: string):
   const toShare = (found: ReadonlySet<string>): number =>
     wanted.filter((term) => found.has(term)).length / Math.max(wanted.length, 1);
   const covered = toShare(terms);
+  // A title of one word says little about a query of four, even if the query contains that word.
+  const explained = Math.min(wanted.length / typed.size, 1);
   // The library favours short texts, so table rows are demoted unless the query names them. "backup" should find the
   // guide, and only "--backup" the flag.
-  const isNamed = covered === 1 && (!/^-|_/.test(title) || /[-_]/.test(query));
+  const isNamed = covered === 1 && explained > 0.5 && (!/^-|_/.test(title) || /[-_]/.test(query));
   let kind = 1;
-  if (depth === 1) kind = 1.6;
+  if (depth === 1) kind = 1.3;
+  else if (LINK_SECTIONS.has(title)) kind = 0.3;
   else if (depth === undefined && !isNamed) kind = 0.3;
   // Readers paste error messages. One that only shares a word or two with the query is not what they are looking for.
   else if (depth === MESSAGE_DEPTH && page.endsWith("-errors"))
     kind = toShare(typed) > 0.6 ? 1 + toShare(typed) : 0.4;
-  return (1 + covered ** 2) * kind * (FOLDER_WEIGHTS[getFolder(page)] ?? 1);
+  return (1 + covered ** 2 * explained) * kind * (FOLDER_WEIGHTS[getFolder(page)] ?? 1);
 }

@@ -5,7 +5,7 @@ export const SEARCH_WORD =
   /(?:[Bb]ack|[Ss]et) up\b|[\p{L}\p{N}]+(?:(?:[-_]|(?<=\d)\.(?=\d))[\p{L}\p{N}]+)*/gu;
 
 const COMMON_WORDS = new Set(
-  "a an and are as at be by can do does for from how i if in is it its my of on or that the this to what when why with".split(
+  "a an and are as at be by can do does for from how i if in is it its my of on or that the this to what when where which why with".split(
     " ",
   ),
 );
