@@ -107,6 +107,15 @@ test("a tunnel closes the client when the member ends, and both sides when the p
   await ended;
 });
 
+test("a tunnel closes the client when the member's connection is reset", async () => {
+  const { url, accepted } = await openRawMember();
+  const asked = exchange((await openProxy([url])).port, PREFACE);
+  const member = await accepted;
+  await once(member, "data");
+  member.resetAndDestroy();
+  expect(await asked).toBe("");
+});
+
 test("a tunnel applies back-pressure when the member does not read, and charges its client for the buffers", async () => {
   const one = await openRawMember();
   const { port, budget } = await openProxy([one.url]);

@@ -144,6 +144,16 @@ describe("a v3 registration", () => {
     expect((await registration.cluster).text).toBe([2, 1].map(getMemberValue).join(","));
     expect(registry.calls).toEqual(["size", "members", "put", "size", "members"]);
   });
+
+  test("leaves out the members that registered after the cluster was full", async () => {
+    const registry = new Registry("2");
+    const put = registry.put.bind(registry);
+    registry.put = async (key, value) => {
+      await put(key, value);
+      for (const n of [2, 3]) registry.store(getMemberKey(n), getMemberValue(n));
+    };
+    expect((await register(registry).cluster).text).toBe([1, 2].map(getMemberValue).join(","));
+  });
 });
 
 describe("a v3 registration retries", () => {
