@@ -1,7 +1,7 @@
 /** The documentation's search. It runs on the server, so it needs no JavaScript and no download. */
 
 import { html } from "hono/html";
-import MiniSearch from "minisearch";
+import MiniSearch, { type SearchResult } from "minisearch";
 import { must } from "#lib/assert.ts";
 import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import type { Markup } from "./components.ts";
@@ -117,8 +117,8 @@ const MESSAGE_DEPTH = 3;
 const LINK_SECTIONS = new Set(["Next steps", "See also"]);
 /** Most readers host the service or boot etcd through it. Those guides and Troubleshoot have the weight 1. */
 const FOLDER_WEIGHTS: Readonly<Record<string, number>> = {
-  cluster: 0.7,
-  reference: 0.7,
+  cluster: 0.8,
+  reference: 0.8,
   commands: 0.5,
   internals: 0.15,
 };
@@ -158,7 +158,9 @@ export class SearchIndex {
       for (const part of parts.filter(({ passages }) => passages.length > 0)) {
         await ownLane.nextTurn();
         const id = index.#entries.push({ ...part, page, pageTitle }) - 1;
-        index.#index.add({ id, title: part.title, pageTitle, text: part.passages.join("\n") });
+        const text = part.passages.join("\n");
+        // A page's introduction already has the page's title as its own, and must not count it twice.
+        index.#index.add({ id, title: part.title, pageTitle: part.depth === 1 ? "" : pageTitle, text });
       }
     }
     return index;
@@ -177,15 +179,16 @@ export class SearchIndex {
             fuzzy: (term, at) => isInexact(term, at) && 0.2,
             maxFuzzy: 2,
           });
+    const toQueryShare = weighTerms(terms, results, this.#entries.length);
     const rows = new Map<string, number>();
     return results
       .slice(0, CANDIDATES_MAX)
       .map((result) => {
         const entry = must(this.#entries[result.id], () => `the search index has no entry ${result.id}`);
         const hit = { ...entry, terms: new Set(result.terms) };
-        // The library already rewards each further term that matches, but too little against one word in a title.
-        const score = result.score * Math.sqrt(result.queryTerms.length);
-        return { hit, score: score * computeWeight(hit, query) };
+        // The library multiplies by the number of matching terms, however common. Let their rarity decide part of that.
+        const score = (result.score / Math.sqrt(result.queryTerms.length)) * toQueryShare(result.queryTerms);
+        return { hit, score: score * computeWeight(hit, query, toQueryShare) };
       })
       .toSorted((a, b) => b.score - a.score)
       .map(({ hit }) => hit)
@@ -197,16 +200,31 @@ export class SearchIndex {
   }
 }
 
+/** Returns how much of a query the given terms make up, from 0 to 1. */
+type QueryShare = (found: readonly string[]) => number;
+
+/** Weighs each term of a query by its rarity, so that "ttl" is the largest part of "srv record ttl". */
+function weighTerms(terms: readonly string[], results: readonly SearchResult[], entries: number): QueryShare {
+  const rarities = terms.map((term) => {
+    const matches = results.filter(({ queryTerms }) => queryTerms.includes(term)).length;
+    return { term, rarity: matches === 0 ? 0 : Math.log((entries + 1) / matches) };
+  });
+  const sum = (found: readonly string[]): number =>
+    rarities.reduce((total, { term, rarity }) => total + (found.includes(term) ? rarity : 0), 0);
+  return (found) => sum(found) / sum(terms);
+}
+
 /** Returns the factor for a hit's score. It favours a title that the query covers, and the folders that most readers need. */
-function computeWeight({ page, title, depth, terms }: SearchHit, query: string): number {
+function computeWeight(
+  { page, title, depth, terms }: SearchHit,
+  query: string,
+  toQueryShare: QueryShare,
+): number {
   // Capitals after a flag are the placeholder for its value.
   const wanted = extractSearchTerms(title.replace(/(?<=^-\S+) [A-Z].*/, ""));
-  const typed = new Set(extractSearchTerms(query));
-  const toShare = (found: ReadonlySet<string>): number =>
-    wanted.filter((term) => found.has(term)).length / Math.max(wanted.length, 1);
-  const covered = toShare(terms);
-  // A title of one word says little about a query of four, even if the query contains that word.
-  const explained = Math.min(wanted.length / typed.size, 1);
+  const covered = wanted.filter((term) => terms.has(term)).length / Math.max(wanted.length, 1);
+  // A title says little about a query if it lacks the query's rare words.
+  const explained = toQueryShare(wanted);
   // The library favours short texts, so table rows are demoted unless the query names them. "backup" should find the
   // guide, and only "--backup" the flag.
   const isNamed = covered === 1 && explained > 0.5 && (!/^-|_/.test(title) || /[-_]/.test(query));
@@ -214,8 +232,18 @@ function computeWeight({ page, title, depth, terms }: SearchHit, query: string):
   if (depth === 1) kind = 1.3;
   else if (LINK_SECTIONS.has(title)) kind = 0.3;
   else if (depth === undefined && !isNamed) kind = 0.3;
-  // Readers paste error messages. One that only shares a word or two with the query is not what they are looking for.
-  else if (depth === MESSAGE_DEPTH && page.endsWith("-errors"))
-    kind = toShare(typed) > 0.6 ? 1 + toShare(typed) : 0.4;
+  else if (depth === MESSAGE_DEPTH && page.endsWith("-errors")) {
+    // Readers paste error messages, so a heading that the query quotes whole wins, whatever else the line contains.
+    // A message that only shares a word or two with the query is not what they are looking for.
+    if (isQuoted(title, query)) kind = 8;
+    else kind = covered > 0.6 ? 1 : 0.4;
+  }
   return (1 + covered ** 2 * explained) * kind * (FOLDER_WEIGHTS[getFolder(page)] ?? 1);
+}
+
+/** Tells whether the query contains a message word for word. "…" stands for a part that varies. */
+function isQuoted(message: string, query: string): boolean {
+  const toPhrase = (text: string): string => ` ${extractSearchTerms(text).join(" ")} `;
+  const typed = toPhrase(query);
+  return message.split("…").every((piece) => typed.includes(toPhrase(piece)));
 }
