@@ -62,7 +62,7 @@ test("the README works when it is pasted from top to bottom in a fresh clone", a
   await shell.run(`cd '${clone}'`);
   for (const { commands, output } of steps) {
     if (commands === "npm run up\n")
-      expectOutput(await runInFirstTerminal("npm run up"), `…${output}…`, commands);
+      expectOutput(await runInFirstTerminal("npm run up"), `…${output.trim()}…`, commands);
     else if (commands === "npm start\n")
       expectOutput(await runInFirstTerminal("npm start"), `…${banner}`, commands);
     else expectOutput(await shell.run(`{ ${commands}} < /dev/null || echo failed with $?`), output, commands);

@@ -604,7 +604,9 @@ describe("the status of a machine in a cluster that has a quorum", () => {
     const pair = { members: MEMBERS.slice(0, 2) };
     const activity = { type: "waiting", reason: "m1 cannot reach port 2380" } as const;
     const verdict = evaluate([answer(1, {}, pair), answer(2, {}, pair), answer(3, { ...SPARE, activity })]);
-    expect(readFirst(verdict)).toMatch(/m3 is waiting: m1 cannot reach port 2380; .*troubleshoot\/agent-errors/);
+    expect(readFirst(verdict)).toMatch(
+      /m3 is waiting: m1 cannot reach port 2380; .*troubleshoot\/agent-errors/,
+    );
   });
 
   it("points to the firewall while a learner is not promoted", () => {
