@@ -15,6 +15,7 @@ export function applyToState(state: number, entry: Entry): number {
 export class History {
   /** The first entry that any member committed at each index. */
   readonly #committed: Entry[] = [];
+  readonly #commitTerms: number[] = [];
   readonly #states: number[] = [];
   readonly #memberships: Membership[] = [];
   /** The last index at which the membership changed. */
@@ -34,8 +35,19 @@ export class History {
     return this.#committed[index];
   }
 
-  commitEntry(entry: Entry): void {
+  /** @param term The term of the member that commits the entry first. */
+  commitEntry(entry: Entry, term: number): void {
     this.#committed[entry.index] = entry;
+    this.#commitTerms[entry.index] = term;
+  }
+
+  /**
+   * Whether a leader of `term` may lack the entry at `index`. Say that the leader of term 5 commits an entry of term 3.
+   * A delayed vote can then still elect a leader of term 4 without that entry. This is safe, because a majority has moved
+   * on to term 5, and rejects that leader (paper, section 5.4.2).
+   */
+  isCommittedAfter(index: number, term: number): boolean {
+    return (this.#commitTerms[index] ?? 0) > term;
   }
 
   /** The state after `index`, if anybody has applied it. */

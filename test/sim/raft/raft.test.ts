@@ -10,3 +10,8 @@ test(`${SEEDS} Raft simulations have no violation`, () => {
     expect(failure, `replay: npm run sim -- --seed ${seed} --trace`).toBeUndefined();
   }
 });
+
+test.for([690_161_101, 690_162_052, 690_172_874])(
+  "a leader that a late vote elects may lack an entry that a later term has committed (seed %i)",
+  (seed) => expect(runSeed(seed).failure).toBeUndefined(),
+);

@@ -29,7 +29,7 @@ export class AckedIsDurable implements Checker {
     const last = leader.raft.log.lastIndex();
     for (const [proposal, index] of this.#acked) {
       // Late votes can elect a leader for a term that is already over.
-      const isOver = (this.#view.history.entryAt(index)?.term ?? 0) > leader.raft.term;
+      const isOver = this.#view.history.isCommittedAfter(index, leader.raft.term);
       if (index > last && !isOver) {
         throw new Violation(
           this.name,

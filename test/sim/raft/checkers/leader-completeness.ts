@@ -35,7 +35,7 @@ export class LeaderCompleteness implements Checker {
     const { term, log } = leader.raft;
     for (let index = first; index <= history.commit; index++) {
       const entry = history.entryAt(index);
-      if (entry === undefined || entry.term > term) continue;
+      if (entry === undefined || history.isCommittedAfter(index, term)) continue;
       const own = log.term(index);
       if (own === entry.term || own === COMPACTED) continue;
       throw new Violation(

@@ -27,7 +27,7 @@ export class StateMachineSafety implements Checker {
       throw new Violation(this.name, `${member.id} cannot read what it commits`);
     for (const entry of entries) {
       const known = history.entryAt(entry.index);
-      if (known === undefined) history.commitEntry(entry);
+      if (known === undefined) history.commitEntry(entry, member.raft.term);
       else if (!isSameEntry(known, entry)) {
         throw new Violation(
           this.name,
