@@ -75,10 +75,10 @@ test("the status page updates its revision live, and draws a chart of writes", a
 test("the documentation is served under /ui/", async (context) => {
   const { http } = await getNodeUrls(context);
   const page = await visit(context, `${http}/ui/docs`, { javaScriptEnabled: false });
-  await page.locator(".chapters summary", { hasText: "Internals" }).click();
-  await page.locator(".chapters").getByRole("link", { name: "Architecture" }).click();
-  await waitForHeadline(page, "Architecture");
-  expect(page.url()).toBe(`${http}/ui/docs/internals/architecture`);
+  await page.locator(".chapters summary", { hasText: "Start" }).click();
+  await page.locator(".chapters").getByRole("link", { name: "How it works" }).click();
+  await waitForHeadline(page, "How it works");
+  expect(page.url()).toBe(`${http}/ui/docs/start/how-it-works`);
 });
 
 test("the key browser creates, changes and deletes keys without JavaScript", async (context) => {
