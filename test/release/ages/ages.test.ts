@@ -31,7 +31,7 @@ const AGES = selectRows<[string, number]>(
 );
 
 /** The documented lifetimes, in days. */
-const LIFETIME = { token: 7, publicReport: 30, acmeCertificate: 90, certificate: 365 };
+const LIFETIME = { token: 7, publicCluster: 30, acmeCertificate: 90, certificate: 365 };
 /** A day on which a certificate is still valid, but due for renewal. */
 const RENEWAL_DAY = LIFETIME.certificate - 20;
 
@@ -61,7 +61,7 @@ describe.each(AGES)("after %s", (_age, days) => {
     await site.startMachine(joining("--discovery-fallback=proxy"), { name: "join-proxy" });
     await site.awaitServing(proxies);
     await site.etcdctl(`--discovery-srv=${domain}`, "put", "greeting", "hello");
-    await expectExpiryNotice(site, url, LIFETIME.token);
+    expect(JSON.parse(await site.curl(`${url}?status`)).lifetime).toContain("never expire");
 
     await site.passTime();
     await site.restartMachines(members);
@@ -69,8 +69,8 @@ describe.each(AGES)("after %s", (_age, days) => {
     // etcd leaves a member's folder behind when it falls back to a proxy, and cannot restart with it at any age.
     rmSync(join(site.getMachine("etcd-proxy").dataDir, "member"), { recursive: true });
     await site.restartMachines(proxies);
-    expect(await site.readHttpStatus(`${url}?status`)).toMatch(hasTokenExpired ? /^(404|410)$/ : /^200$/);
-    expect(await site.resolvePeers(domain)).toHaveLength(hasTokenExpired ? 0 : 3);
+    expect(await site.readHttpStatus(`${url}?status`)).toBe("200");
+    expect(await site.resolvePeers(domain)).toHaveLength(3);
     await site.awaitServing(proxies);
     for (const name of [...members, "node-proxy", "join-proxy"])
       await expectGreeting(site, `--endpoints=${site.getMachine(name).clientUrl}`);
@@ -122,7 +122,7 @@ describe.each(AGES)("after %s", (_age, days) => {
 
   test.concurrent("a cluster that booted from the DNS names of an expiring token lasts as long as it was told", async (context) => {
     const site = await Site.open(context, days);
-    await site.startService();
+    await site.startService(`--cluster-ttl=${LIFETIME.token * 24}h`);
     const url = await site.curl(`${SERVICE_URL}/new?size=3`);
     for (const { name, peerPort } of DNS_MEMBERS)
       await site.curl(
@@ -157,7 +157,7 @@ describe.each(AGES)("after %s", (_age, days) => {
     expectExit(
       await examine(),
       1,
-      /names that do not resolve on this machine, because their token has expired/,
+      /token has expired.*token's names, which do not resolve on this machine.*the-members-dns-names-are-gone/s,
     );
   });
 
@@ -186,9 +186,9 @@ describe.each(AGES)("after %s", (_age, days) => {
     if (days >= LIFETIME.acmeCertificate) await site.service.waitForOutput(/obtained a certificate/);
     const expires = /^Expires: (.*)$/m.exec(await site.curl(`${service}/.well-known/security.txt`))?.[1];
     expect(Date.parse(expires ?? "")).toBeGreaterThan(Date.now());
-    expect(await site.readHttpStatus(`${url}?status`)).toMatch(/^(404|410)$/);
+    const isKept = days < LIFETIME.publicCluster;
+    expect(await site.readHttpStatus(`${url}?status`)).toMatch(isKept ? /^200$/ : /^(404|410)$/);
     expect(await site.resolvePeers(listedDomain)).toHaveLength(1);
-    const isKept = days < LIFETIME.publicReport;
     expect(await site.resolvePeers(signedDomain, "etcd-server-ssl")).toHaveLength(isKept ? 1 : 0);
 
     await site.restartMachines(["open", "signed"]);
