@@ -113,7 +113,10 @@ function redirect(location: string): Response {
   return new Response(null, { status: 302, headers: { Location: location } });
 }
 
-/** Reads the index, where each section links to its pages. The reader's folder also lists those of its own index. */
+/**
+ * Reads the sidebar's chapters from the index, where each section links to its pages. Some sections only link to a
+ * folder's own index. If the current page is in such a folder, that index's pages are listed too.
+ */
 function readChapters(current: string): Chapter[] {
   const [, ...sections] = readSource(INDEX).split(CHAPTER_HEADING);
   const folder = getFolder(current);
