@@ -9,6 +9,7 @@ import { frame as toDnsFrame } from "#discovery/dns/server-tcp.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { FrameFlag, FrameType } from "#etcd-api/server/http2/http2.ts";
 import { must } from "#lib/assert.ts";
+import { retryUntilAccepted } from "#test/support/lab/eventually.ts";
 import { frame, HELLO } from "#test/unit/etcd-api/server/support/frames.ts";
 import { EVENTS, PAGE } from "../floods/flood.ts";
 import { createResponseReader } from "../floods/response-reader.ts";
@@ -142,9 +143,9 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
   const shared: string[] = [];
   const describeFailure = (): string => `the attacker could not prepare: ${[...setup.outcomes].join(" ")}`;
   for (let at = 0; at < SHARED_TOKENS; at++) {
-    const token = must(
-      await createToken(setup, pickAttackerAddress(CREATOR, at), at === 0 ? 9 : 1),
-      describeFailure,
+    // An earlier wave of the attack may have left the registry too crowded for this network.
+    const token = await retryUntilAccepted(/\b429\b/, async () =>
+      must(await createToken(setup, pickAttackerAddress(CREATOR, at), at === 0 ? 9 : 1), describeFailure),
     );
     await fillToken(setup, pickHoarder(), token, at === 0 ? Number.POSITIVE_INFINITY : 1);
     shared.push(token);
