@@ -8,6 +8,8 @@ import { type Latency, measurePeakMemory } from "#test/support/lab/rig/measure.t
 import type { DelayLimits } from "./attack.ts";
 import type { Attacker, AttackOrder, AttackResult } from "./attacker.ts";
 
+const LAST_OUTPUT_LENGTH = 4000;
+
 export interface AttackRun<T> extends AttackResult {
   /** The users' measurements during the attack. */
   readonly attacked: T;
@@ -41,7 +43,11 @@ export class AttackRunner {
       await this.#attacker.call("start", order);
       return use(stop);
     });
-    return { ...(await stop()), attacked, peakBytes, hasEnded: programs.some(({ running }) => !running) };
+    const ended = programs.filter(({ running }) => !running);
+    // The lab deletes the log, and the fault may be hard to repeat.
+    for (const { output } of ended)
+      console.error(`A process has ended. Its last output was:\n${output.slice(-LAST_OUTPUT_LENGTH)}`);
+    return { ...(await stop()), attacked, peakBytes, hasEnded: ended.length > 0 };
   }
 
   /** Ends the attacker, and with it all its connections. */
