@@ -384,7 +384,9 @@ export class BudgetAccount {
     this.budget.close(this);
     // libuv cannot reset a socket in the middle of its shutdown, and Node would then never close it.
     const isShuttingDown = socket.writableEnded && socket.writableLength === 0 && !socket.writableFinished;
-    if (this.budget.sizes === undefined || isShuttingDown) socket.destroy();
+    // During a TLS handshake, a shutdown would only show on the TLS socket, which Node has not handed over yet.
+    const isInHandshake = this.#isTls && socket === this.#tcpSocket;
+    if (this.budget.sizes === undefined || isShuttingDown || isInHandshake) socket.destroy();
     else this.#tcpSocket.resetAndDestroy();
   }
 
