@@ -6,7 +6,7 @@
 import type Database from "better-sqlite3";
 import { assert } from "#lib/assert.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { type EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import type {
   Backend,
@@ -98,6 +98,7 @@ export class SqliteBackend implements Backend {
   readonly #failing = Promise.withResolvers<EnvironmentError>();
   #failure: EnvironmentError | undefined;
   #closing: Promise<void> | undefined;
+  #defragmenting: Promise<void> | undefined;
 
   #generation: number;
   #db: Database.Database;
@@ -304,12 +305,21 @@ export class SqliteBackend implements Backend {
     return view;
   }
 
+  /**
+   * Only one defragmentation runs at a time, because a second would delete the file that this thread is about to open.
+   * Calls that arrive meanwhile share the next one.
+   * @throws EnvironmentError
+   */
   async defragment(): Promise<void> {
+    if (this.#defragmenting !== undefined) await Promise.allSettled([this.#defragmenting]);
     // Skip it, because the replacement has no free pages, and a defragmented copy would take the generation number that
     // the replacement needs.
     if (this.#isReplacing) return;
+    if (this.#closing !== undefined)
+      throw new EnvironmentError("backend_closed", `v3 database ${this.path}: it is closed`);
     this.commit();
-    await this.#call("defragment");
+    this.#defragmenting ??= this.#call("defragment").finally(() => (this.#defragmenting = undefined));
+    await this.#defragmenting;
   }
 
   get path(): string {

@@ -11,6 +11,7 @@ import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { readConsistentIndex } from "#etcd-core/storage/consistent-index.ts";
+import { findNewestGeneration } from "#etcd-core/storage/generations.ts";
 import { installReceived, openBackend, prepareReceived } from "#etcd-core/storage/open-backend.ts";
 import type { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
@@ -299,6 +300,32 @@ test("database files have mode 600, also after defragmentation", async () => {
   await backend.defragment();
   expect(files(folder)[0]).toBe(SECOND);
   expect(new Set(modes())).toEqual(new Set(["600"]));
+});
+
+test("many defragmentations at once do not delete the file that a busy main thread is about to open", async () => {
+  const folder = createSnapFolder();
+  const backend = await open(folder);
+  fill(9, 12)(backend);
+  await backend.makeDurable();
+  const defragmentations = Array.from({ length: 10 }, () => backend.defragment());
+  // The writer has its own thread, and goes on meanwhile.
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+  const newest = findNewestGeneration(folder);
+  await Promise.all(defragmentations);
+  expect(newest).toBeLessThanOrEqual(2);
+  expect(state(backend)).toEqual([8, 12]);
+});
+
+test("a defragmentation that had to wait includes the later deletions, or fails if the database has closed", async () => {
+  const backend = await open(createSnapFolder());
+  write(backend, 2, 0, "v".repeat(1_000_000));
+  const first = backend.defragment();
+  backend.deleteRevisions([{ main: 2, sub: 0 }]);
+  await Promise.all([first, backend.defragment()]);
+  expect(backend.size).toBeLessThan(100_000);
+
+  const results = await Promise.allSettled([backend.defragment(), backend.defragment(), backend.close()]);
+  expect(results).toMatchObject([{ status: "fulfilled" }, { reason: { code: "backend_closed" } }, {}]);
 });
 
 test("the v3-database marker file is created next to the snap folder", async () => {
