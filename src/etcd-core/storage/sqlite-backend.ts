@@ -336,9 +336,9 @@ export class SqliteBackend implements Backend {
     this.#isReplacing = true;
     await this.makeDurable();
     this.#releaseCommitted();
-    this.#isReplaced = true;
     const generation = this.#generation + 1;
     promoteToGeneration(path, this.#options.folder, generation);
+    this.#isReplaced = true;
     return new SqliteBackend({ ...this.#options, generation });
   }
 

@@ -241,6 +241,15 @@ describe("a database received with a snapshot", () => {
     expect(await visit(folder, NONE, state)).toEqual([199, 300]);
   });
 
+  test("leaves the current one in place if it cannot be installed", async () => {
+    const folder = createSnapFolder();
+    const old = await open(folder);
+    fill(9, 12)(old);
+    await expect(old.replaceWith(join(folder, "missing"))).rejects.toThrow("missing");
+    await old.close();
+    expect(await visit(folder, NONE, state)).toEqual([8, 12]);
+  });
+
   test("is installed at the next start if a crash came first", async () => {
     const folder = createSnapFolder();
     await visit(folder, NONE, fill(9, 12));
