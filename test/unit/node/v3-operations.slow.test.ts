@@ -451,3 +451,12 @@ describe("three members", () => {
     await again.ready;
   });
 });
+
+test("a member reports that it is defragmenting until the last request is done", async () => {
+  const { database } = (await startOneMember()).v3;
+  const [first, second] = [database.defragment(), database.defragment()];
+  await first;
+  expect(database.isDefragmenting).toBe(true);
+  await second;
+  expect(database.isDefragmenting).toBe(false);
+});

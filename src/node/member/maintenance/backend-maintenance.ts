@@ -29,7 +29,6 @@ export interface BackendMaintenanceOptions {
 }
 
 export class BackendMaintenance implements DatabaseOperations {
-  isDefragmenting = false;
   readonly watches: WatchHub;
   readonly hashes: KeyspaceHashes;
   readonly peerDatabases: PeerDatabases;
@@ -39,6 +38,7 @@ export class BackendMaintenance implements DatabaseOperations {
   readonly #compaction: CompactionRunner;
   readonly #pump: WatchPump;
   readonly #log: Logger;
+  #defragmentations = 0;
 
   constructor(options: BackendMaintenanceOptions) {
     const { replica, config, metrics, failed, logger } = options;
@@ -103,16 +103,20 @@ export class BackendMaintenance implements DatabaseOperations {
     return withRpcErrors(this.#reads.read((view) => view.streamBboltFile(), signal));
   }
 
+  get isDefragmenting(): boolean {
+    return this.#defragmentations > 0;
+  }
+
   async defragment(): Promise<void> {
     const { replica } = this.#options;
     const startedAt = performance.now();
     const before = { size: replica.v3.backend.size, inUse: replica.v3.backend.sizeInUse };
-    this.isDefragmenting = true;
+    this.#defragmentations += 1;
     this.#log.info("starting defragment");
     try {
       await withRpcErrors(replica.v3.backend.defragment());
     } finally {
-      this.isDefragmenting = false;
+      this.#defragmentations -= 1;
     }
     this.#log.info(
       {
