@@ -11,7 +11,7 @@ import {
   type LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponseSchema,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
-import { type EncodedMessage, encodeWithList } from "#etcd-api/proto/pieces.ts";
+import { type EncodedMessage, encodeWithList, Pieces } from "#etcd-api/proto/pieces.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerCall } from "#etcd-api/server/service.ts";
 import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
@@ -81,9 +81,19 @@ async function getTimeToLive(
     grantedTTL: BigInt(grantedTtl),
   });
   if (keys.length === 0) return head;
-  return call.lane.runInSlices(
-    encodeWithList(head, keys, (some) => encodeMessage(LeaseTimeToLiveResponseSchema, { keys: [...some] })),
-  );
+  return call.lane.runInSlices(encodeWithKeys(head, keys));
+}
+
+/** Shares long keys with the response. The protobuf library would copy them, and use more memory than was reserved. */
+function* encodeWithKeys(head: Uint8Array, keys: readonly Uint8Array[]): Steps<Pieces> {
+  const meter = new StepMeter();
+  const pieces = new Pieces();
+  pieces.appendRaw(head);
+  for (const key of keys) {
+    pieces.appendField(LeaseTimeToLiveResponseSchema.field.keys.number, key);
+    if (meter.shouldYield(key.length)) yield;
+  }
+  return pieces;
 }
 
 /** Lists the leases in order of expiry. */
