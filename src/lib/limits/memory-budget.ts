@@ -388,6 +388,9 @@ export class BudgetAccount {
     const isInHandshake = this.#isTls && socket === this.#tcpSocket;
     if (this.budget.sizes === undefined || isShuttingDown || isInHandshake) socket.destroy();
     else this.#tcpSocket.resetAndDestroy();
+    // Discard the unread input now. Before the socket has closed, thousands of others may be read.
+    if (socket.destroyed && socket.readableLength > 0)
+      socket.removeAllListeners("data").read(socket.readableLength);
   }
 
   /**

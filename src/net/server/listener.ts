@@ -11,6 +11,7 @@ import { assert } from "#lib/assert.ts";
 import { unmapIpv4 } from "#lib/host-port.ts";
 import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
 import { getBudgetAccount, type MemoryBudget, type Meter } from "#lib/limits/memory-budget.ts";
+import { SMALL_BYTES } from "#lib/limits/response-room.ts";
 import { assignLane, getAddressLane, getLane, Lane, noteNewConnection } from "#lib/limits/scheduler.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
@@ -287,7 +288,11 @@ export class Listener {
     detectProtocol(
       socket,
       this.#options.limits.headersMs,
-      (protocol, firstBytes) =>
+      (protocol, firstBytes) => {
+        // Thousands of connections can wait for their turn, and the budget's sweep would take seconds to find them all.
+        if (firstBytes.length >= SMALL_BYTES) this.#handshakeMeters.get(raw)?.update();
+        // Checked here, so that only the socket holds these bytes, and an eviction frees them.
+        const rejection = protocol === "http1" ? this.#options.checkFirstBytes?.(firstBytes) : undefined;
         getLane(socket).run(() => {
           if (socket.destroyed) return;
           // The HTTP parser rejects TLS inside TLS as a malformed request.
@@ -297,8 +302,9 @@ export class Listener {
             return tls.accept(socket);
           }
           this.#undetected.delete(raw);
-          return protocol === "http2" ? this.#serveHttp2(socket) : this.#serveHttp1(socket, firstBytes);
-        }),
+          return protocol === "http2" ? this.#serveHttp2(socket) : this.#serveHttp1(socket, rejection);
+        });
+      },
       (isLate) => {
         if (socket === raw && !this.#options.plain) this.#tls?.rejectEarly(socket, isLate);
       },
@@ -327,15 +333,14 @@ export class Listener {
     else onHttp2(socket);
   }
 
-  #serveHttp1(socket: Socket, firstBytes: Buffer): void {
-    const { limits, onRequest, checkFirstBytes } = this.#options;
+  #serveHttp1(socket: Socket, rejection: HttpRejection | undefined): void {
+    const { limits, onRequest } = this.#options;
     this.#endHandshake(socket);
     if (onRequest === undefined) {
       socket.destroy();
       return;
     }
     this.#http1Sockets.set(getTcpSocket(socket), socket);
-    const rejection = checkFirstBytes?.(firstBytes);
     if (rejection !== undefined) {
       rejectUnreadRequest(socket, rejection, limits.headersMs);
       return;

@@ -1,4 +1,4 @@
-/** An evicted connection must give its file descriptor back, even if its client has left a moment earlier. */
+/** An evicted connection must give back its memory and its file descriptor. */
 
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -64,3 +64,23 @@ test.for(Object.entries(STAGES))(
     await expect.poll(() => isClosed, { timeout: 5000 }).toBe(true);
   },
 );
+
+test.for([
+  { outcome: "is served if it fits the budget", hardBytes: 1e6, isServed: true },
+  { outcome: "is evicted and discarded if it does not", hardBytes: 20_000, isServed: false },
+])("a connection with a large first write $outcome", async ({ hardBytes, isServed }) => {
+  const accepted: Socket[] = [];
+  const served: Socket[] = [];
+  const { port } = await openListener({
+    budget: new MemoryBudget({ softBytes: hardBytes, hardBytes }, silentLogger),
+    admits: (socket) => accepted.push(socket) > 0,
+    onHttp2: (socket) => served.push(socket),
+  });
+  const client = connect(port, "127.0.0.1").on("error", () => undefined);
+  onTestFinished(() => void client.destroy());
+  client.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".padEnd(25_000));
+
+  await expect.poll(() => served.length > 0 || accepted[0]?.destroyed).toBe(true);
+  expect(served.length > 0).toBe(isServed);
+  expect(accepted[0]?.readableLength).toBe(isServed ? 25_000 : 0);
+});
