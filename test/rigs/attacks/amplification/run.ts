@@ -33,6 +33,7 @@ export async function findAmplification(selected: ReadonlySet<string>, checkout?
         const combinations = await Combinations.grow(site, name);
         console.log(`${formatName(store, name)}, grown with ${formatBinarySize(combinations.sentBytes)}`);
         if (isSelected(name)) await combinations.checkAll(report);
+        await site.compactStore();
       }
       if (hasOthers) console.log(formatName(store, OTHER_REQUESTS));
       await compareOthers?.(report);

@@ -2,9 +2,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { etcd35 } from "#test/support/lab/binaries.ts";
-import { startSingleMember } from "#test/support/lab/etcd.ts";
+import { type Member, startSingleMember } from "#test/support/lab/etcd.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import type { Program } from "#test/support/lab/program.ts";
 import { Helper } from "#test/support/lab/rig/helper.ts";
 import { sumTally } from "#test/support/lab/rig/measure.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
@@ -13,7 +12,7 @@ import type { Facts, Victim } from "../attack.ts";
 import type { Flood } from "../floods/flood.ts";
 import { type Intensity, sendFlood } from "../floods/send-flood.ts";
 import { ADMIN_KEY } from "../floods/service-floods.ts";
-import { HOST, sendOk, stopTraffic } from "../traffic.ts";
+import { HOST, postV3, sendOk, stopTraffic } from "../traffic.ts";
 import type { Probe } from "./probe.ts";
 
 export interface SiteOptions {
@@ -44,14 +43,14 @@ export class Site {
   readonly port: number;
   readonly #dnsPort: number;
   readonly #service: Helper<Probe>;
-  /** The process that writes the registry to the disk. */
-  readonly #writer: Program;
+  /** The store, unless that is SQLite. */
+  readonly #etcd: Member | undefined;
 
-  private constructor(port: number, dnsPort: number, service: Helper<Probe>, writer: Program) {
+  private constructor(port: number, dnsPort: number, service: Helper<Probe>, etcd: Member | undefined) {
     this.port = port;
     this.#dnsPort = dnsPort;
     this.#service = service;
-    this.#writer = writer;
+    this.#etcd = etcd;
   }
 
   static async open(lab: Lab, options: SiteOptions): Promise<Site> {
@@ -61,6 +60,8 @@ export class Site {
     const args = [
       "--expose-gc",
       "--max-old-space-size=256",
+      // The same as in bin/quorate. With Node's default, garbage alone can set off the service's memory guard.
+      "--max-semi-space-size=16",
       "--import",
       join(import.meta.dirname, "probe.ts"),
       resolve(checkout, "src/main.ts"),
@@ -80,7 +81,20 @@ export class Site {
     if (etcd !== undefined) args.push("--store=etcd", `--store-endpoints=${etcd.clientUrl}`);
     const service = new Helper<Probe>(lab, "service", args);
     await service.program.waitForOutput(/ready to serve discovery requests/);
-    return new Site(port, dnsPort, service, (etcd ?? service).program);
+    return new Site(port, dnsPort, service, etcd);
+  }
+
+  /**
+   * Deletes etcd's history, which a whole run can fill, because the service never compacts its store.
+   * Automatic compaction would add its own writes to those that we measure.
+   */
+  async compactStore(): Promise<void> {
+    if (this.#etcd === undefined) return;
+    const { clientPort } = this.#etcd;
+    const { header } = JSON.parse(await postV3(clientPort, "maintenance/status", {})) as {
+      header: { revision: string };
+    };
+    await postV3(clientPort, "kv/compaction", { revision: header.revision, physical: true });
   }
 
   /** Returns a flood that goes to each of these tokens in turn, whichever kind of token its route asks for. */
@@ -178,7 +192,8 @@ export class Site {
 
   /** This stays 0 on a file system in memory. */
   readWrittenBytes(): number {
-    return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${this.#writer.pid}/io`, "utf8"))?.[1]);
+    const { pid } = (this.#etcd ?? this.#service).program;
+    return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
   }
 }
 
