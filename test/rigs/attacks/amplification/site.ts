@@ -60,7 +60,7 @@ export class Site {
     const args = [
       "--expose-gc",
       "--max-old-space-size=256",
-      // The same as in bin/quorate. With Node's default, garbage alone can set off the service's memory guard.
+      // bin/quorate sets this too. Without it, we would measure a service that takes more memory than a real one.
       "--max-semi-space-size=16",
       "--import",
       join(import.meta.dirname, "probe.ts"),
@@ -85,7 +85,7 @@ export class Site {
   }
 
   /**
-   * Deletes etcd's history, which a whole run can fill, because the service never compacts its store.
+   * Compacts the etcd store. The service never does that itself, and a whole run can fill the store with history.
    * Automatic compaction would add its own writes to those that we measure.
    */
   async compactStore(): Promise<void> {
