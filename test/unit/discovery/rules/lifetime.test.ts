@@ -42,7 +42,7 @@ test.for([PRIVATE, PUBLIC])(
   },
 );
 
-test("a complete token that the previous release stored keeps its date when a proxy registers", () => {
+test("a complete token that was stored with a date keeps it when a proxy registers", () => {
   const stored = { ...register(PRIVATE, newCluster(1), 1), expiresAt: NOW + HOUR_MS };
   expect(register(PRIVATE, stored, 2).expiresAt).toBe(NOW + HOUR_MS);
 });

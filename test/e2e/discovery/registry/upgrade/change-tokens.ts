@@ -10,7 +10,7 @@ export async function changeTokens(service: Quorate): Promise<Responses> {
     responses[args.join(" ")] = await send(service, ...args);
   };
 
-  for (const { token, kind, expires_at } of await listTokens(service)) {
+  for (const { token, kind } of await listTokens(service)) {
     const path = toPath(token);
     const { members } = JSON.parse(await service.curl(`${path}?status`)) as {
       members: { id: string; name: string; peer_urls: string[] }[];
@@ -25,8 +25,7 @@ export async function changeTokens(service: Quorate): Promise<Responses> {
     await change("-XPUT", "-dvalue=late=http://10.0.6.10:2380", `${path}/e0?prevExist=false`);
     await change("-XPUT", `-durl=${scheme}://10.0.6.11:2380`, `${path}/members/Added`);
     await change("-XDELETE", `${path}/members/infra2`);
-    // 0.7 rejected the extension of a token without a date.
-    if (expires_at !== undefined) await change("-XPATCH", AS_ADMIN, `/admin/tokens/${token}?extend=1h`);
+    await change("-XPATCH", AS_ADMIN, `/admin/tokens/${token}?extend=1h`);
   }
 
   const ownerKey = /^x-quorate-owner-key: (\S+)/im.exec(await send(service, ...REPEATABLE.owned))?.[1];

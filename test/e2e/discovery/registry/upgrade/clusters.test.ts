@@ -53,9 +53,9 @@ test.concurrent.for(STORE_TYPES)(
     const late = await startMember(lab, etcd, { name: "late", flags, place });
     members = await startDnsCluster(site, domain, ADDRESSES, members);
     await waitUntilReady([waiting, late]);
-    // A token that completes now loses its date, and one that the previous release has completed keeps it.
+    // A complete token has no date, whichever version has completed it.
     expect(await service.status(completing)).not.toHaveProperty("expires_at");
-    expect(await service.status(await findPath(service, "complete"))).toHaveProperty("expires_at");
+    expect(await service.status(await findPath(service, "complete"))).not.toHaveProperty("expires_at");
 
     const moved = await service.curl("-XPUT", `-durl=http://${SPARE}:2380`, `${url}/members/infra2`);
     expect(JSON.parse(moved)).toMatchObject({ change: "moved", published_url: peerUrl });

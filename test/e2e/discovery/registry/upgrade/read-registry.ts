@@ -13,22 +13,7 @@ const TOMBSTONES = ["custom/deleted", "custom/expired"];
 const SEPARATOR = "\n-- end of response --\n";
 
 /** Each pattern undoes a change that this version makes on purpose, so that everything else can be compared. */
-const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
-  // An edit's steps link to the guide instead of repeating it.
-  [/"steps": \[\n[^]*?\n *\]/g, '"steps": …'],
-  // The edit of one member returns the token's warnings.
-  [/(?<="published_url": .*\n {2}"steps": (?:…|\[\])),\n {2}"warnings": \[[^]*?\](?=\n\})/g, ""],
-  // The advice for a token that is gone begins with what a running cluster needs.
-  [/if the cluster is running, replace this member \(.*?\); only for a new cluster, /g, ""],
-  [/get a new token: curl/g, "get a new one: curl"],
-  [/(?<=this token was deleted at \S+; )[^"\n]*`quorate new --signed`[^"\n]*/g, "…"],
-  // The status has the token's settings.
-  [/(?:\n *)?"settings": ?\{[^}]*\},/g, ""],
-  // The sentence on a token's lifetime goes on differently after its date.
-  [/(this token and its DNS names (?:expire at [\d:.TZ-]+|never expire))[^"\r\n]*/g, "$1"],
-  // 0.7 said this of any DNS token that its key would not derive again.
-  [/^X-Quorate-Warning: this token is older than quorate 0\.7.*\n/gm, ""],
-];
+const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [];
 
 function hideNewFeatures(text: string): string {
   return NEW_IN_THIS_VERSION.reduce((rest, [pattern, old]) => rest.replaceAll(pattern, old), text);

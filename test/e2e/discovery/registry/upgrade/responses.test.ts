@@ -21,8 +21,7 @@ test.concurrent.for(STORE_TYPES)(
     const reference = await site.serve("previous", await store.clone("reference"));
 
     const [service, before] = await Promise.all([
-      // With so short a time, completion leaves a token's date alone, as it does in 0.7.
-      site.serve("current", store, { flags: ["--cluster-ttl=1s"] }),
+      site.serve("current", store),
       readRegistry(site, reference),
     ]);
     expect(service.program.output).not.toContain("upgrading the registry");
