@@ -2,7 +2,6 @@
  * The JSON of `GET /TOKEN?status`. Pure.
  *
  * These types are part of the public API, so they are not inferred from response-schemas.ts, which describes each field.
- * A new field must be optional, because older services do not send it.
  */
 
 /** A time in the format of RFC 3339. */
@@ -76,7 +75,7 @@ export interface MemberChange {
   readonly name: string;
   readonly published_url: string;
   readonly steps: readonly string[];
-  /** The token's warnings. Absent within a ListChange, which has them once, and from a service before 0.8. */
+  /** The token's warnings. Absent within a ListChange, which has them once. */
   readonly warnings?: readonly string[] | undefined;
 }
 

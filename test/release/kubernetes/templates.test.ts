@@ -172,8 +172,14 @@ test.for([
   [`${CLUSTER},podSecurityContext.enabled=true`, "podSecurityContext/enabled"],
   [`${CLUSTER},clusterDomain=null`, "clusterDomain"],
   [`${CLUSTER},fullnameOverride=etcd.example`, "cannot name a Service"],
-  [`${CLUSTER},upgradeCheck=null,image.repository=null,cluster.plainPort=null`, "upgrade to 0.7 first"],
-  ["mode=discovery,upgradeCheck=null,image.repository=null,cluster.plainPort=null", "upgrade to 0.7 first"],
+  [
+    `${CLUSTER},upgradeCheck=null,image.repository=null,cluster.plainPort=null`,
+    "use --reset-then-reuse-values",
+  ],
+  [
+    "mode=discovery,upgradeCheck=null,image.repository=null,cluster.plainPort=null",
+    "use --reset-then-reuse-values",
+  ],
   ["mode=discovery,discovery.replicas=2", "set discovery.store.endpoints"],
   ["mode=discovery,discovery.ingress.enabled=true", "needs discovery.ingress.host"],
 ] as const)("the chart rejects the values %s", async ([values, message], context) => {

@@ -116,7 +116,7 @@ test.for<[string, string | undefined, string, object, Record<string, number>]>([
   ["a parent with a web Service", undefined, "", DISCOVERY, { "shop:http": 80 }],
   ["a parent with another etcd", undefined, "", SUBCHART, { "shop:client": 2379 }],
   ["a Secret that does not exist yet", undefined, "", { secretKeys: [] }, {}],
-  ["running pods without an owner key", "upgrade it to 0.7 first", "unready", NO_OWNER, {}],
+  ["running pods without an owner key", "owner.team.etcd; add it", "unready", NO_OWNER, {}],
   ["hidden pods without an owner key", "lacks the key owner.team.etcd", "hidden", NO_OWNER, {}],
   ["a copied Secret, whose pods have never started", undefined, "stopped", COPIED, {}],
 ])("for %s, the hook names this mistake: %s", async ([, reason, states, upgrade, services]) => {

@@ -57,11 +57,7 @@ function explainSecret({ name, namespace, secret, secretKeys }) {
       `the Secret ${secret} has the key ${otherKey} instead of ${ownerKey}. Unless that is a typo, it belongs to another release, ` +
       "so set cluster.existingSecret to this release's own Secret"
     );
-  // Secrets had no owner key before 0.7. Delete the second sentence in 0.9.
-  return (
-    `the Secret ${secret} lacks the key ${ownerKey}; put it back, unless the Secret belongs to another release. ` +
-    "If this release is older than 0.7, upgrade it to 0.7 first"
-  );
+  return `the Secret ${secret} lacks the key ${ownerKey}; add it with any value, unless the Secret belongs to another release`;
 }
 
 /** Returns why the upgrade could cost a cluster its quorum right now, or undefined. It takes what `findMistake` takes. */

@@ -1,12 +1,10 @@
 {{/*
 `helm upgrade --reuse-values` keeps an older chart's values instead of this chart's defaults. So the templates must
-accept that a value which is newer than the previous version is missing.
+either accept that a new value is missing, or list it here.
 */}}
-
-{{/* Rejects the values of a chart before 0.7, which --reuse-values even carries through 0.7. Delete this in 0.9. */}}
-{{- define "quorate.rejectOldValues" -}}
+{{- define "quorate.checkValues" -}}
 {{- if not (and .Values.upgradeCheck .Values.image.repository .Values.cluster.plainPort) }}
-{{- fail "upgradeCheck, image.repository or cluster.plainPort is missing, as in the values of a chart before 0.7; upgrade to 0.7 first if you have not, and use --reset-then-reuse-values instead of --reuse-values" }}
+{{- fail "upgradeCheck, image.repository or cluster.plainPort is missing; use --reset-then-reuse-values instead of --reuse-values" }}
 {{- end }}
 {{- end }}
 
@@ -15,7 +13,7 @@ The name of the Service and the workload. Kubernetes appends a hash to it in a l
 A subchart shares its release with others, so it adds its alias, which Helm puts in .Chart.Name.
 */}}
 {{- define "quorate.name" -}}
-{{- include "quorate.rejectOldValues" . }}
+{{- include "quorate.checkValues" . }}
 {{- $default := .Chart.IsRoot | ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) }}
 {{- $name := .Values.fullnameOverride | default $default }}
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,46}[a-z0-9])?$" $name) }}

@@ -25,7 +25,7 @@ export interface BackupInfo {
    * this member may have been down or cut off for days, so the backup can lack writes from long before its `time`.
    */
   readonly isOfStoppedMember?: boolean | undefined;
-  /** The size of the snapshot, if the backup is compressed. Those of version 0.5 and of the registry are not. */
+  /** The size of the snapshot, if the backup is compressed. The registry's backups are not, and a cluster's need not be. */
   readonly uncompressedBytes?: number | undefined;
 }
 
