@@ -24,7 +24,7 @@ try() {
   shift
   log="$folder/$name.log"
   (cd "$clone" && exec env "$@" npm start -- \
-    --listen-http http://127.0.0.1:0 --listen-dns 127.0.0.1:0 --data "$folder/$name") >"$log" 2>&1 &
+    --listen-http http://127.0.0.1:0 --listen-dns 127.0.0.1:0 --data-dir "$folder/$name") >"$log" 2>&1 &
   service=$!
   url=
   until [ -n "$url" ]; do

@@ -25,4 +25,4 @@ EXPOSE 8087/tcp 8053/udp 8053/tcp 2379/tcp 2380/tcp 2384/tcp
 HEALTHCHECK --interval=10s --timeout=10s --start-period=30s \
   CMD ["node", "-e", "fetch('http://127.0.0.1:8087/health').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
 ENTRYPOINT ["quorate"]
-CMD ["serve", "--listen-http=http://0.0.0.0:8087", "--listen-dns=0.0.0.0:8053", "--data=/var/lib/quorate/discovery"]
+CMD ["serve", "--listen-http=http://0.0.0.0:8087", "--listen-dns=0.0.0.0:8053", "--data-dir=/var/lib/quorate/discovery"]

@@ -2,7 +2,11 @@
  * Selects and runs a command. An expected error is printed in one line, with exit code 2 for bad usage and 1 otherwise.
  */
 
-import { describeUnknownVariable, findUnknownVariables } from "#cli/support/unknown-variables.ts";
+import {
+  describeUnknownVariable,
+  findUnknownVariables,
+  type UnknownVariable,
+} from "#cli/support/unknown-variables.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
@@ -156,17 +160,23 @@ function describeBuiltIn(summary: string, example: string): ManualEntry {
 }
 
 /**
- * Returns warnings about `QUORATE_` variables that no command knows. It only loads the other commands if `command` does
+ * Returns the `QUORATE_` variables that no command knows. It only loads the other commands if `command` does
  * not know one of the variables.
  */
-async function listVariableWarnings(command: Command, commands: CommandLoaders): Promise<readonly string[]> {
+async function listUnknownVariables(
+  command: Command,
+  commands: CommandLoaders,
+): Promise<readonly UnknownVariable[]> {
   if (findUnknownVariables(process.env, []).length === 0) return [];
   const getVariableFlags = (each: Command): Manual["flags"] => each.variableFlags ?? each.flags;
   if (findUnknownVariables(process.env, [getVariableFlags(command)]).length === 0) return [];
   const all = await Promise.all(
     Object.values(commands).map(async ({ load }) => getVariableFlags(await load())),
   );
-  return findUnknownVariables(process.env, all).map((name) => describeUnknownVariable(name, all));
+  return findUnknownVariables(process.env, all).map((name) => ({
+    name,
+    warning: describeUnknownVariable(name, all),
+  }));
 }
 
 /**
@@ -199,7 +209,7 @@ export async function runCli(
         Object.keys(commands),
       );
     const loaded = await command.load();
-    return await loaded.run(rest, await listVariableWarnings(loaded, commands));
+    return await loaded.run(rest, await listUnknownVariables(loaded, commands));
   } catch (error) {
     if (error instanceof RefusedError || error instanceof EnvironmentError) {
       printNote(hideSecrets(error.message));

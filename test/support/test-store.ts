@@ -22,7 +22,7 @@ export function selectByStore<T>(values: Readonly<Record<typeof STORE, T>>): T {
 /** Returns the flags for `quorate serve`. */
 export function getStoreFlags(folder: string): string[] {
   return selectByStore({
-    sqlite: [`--data=${folder}`],
+    sqlite: [`--data-dir=${folder}`],
     etcd: ["--store=etcd", `--store-endpoints=${ENDPOINT}`, `--store-prefix=${folder}/`],
   });
 }

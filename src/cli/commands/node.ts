@@ -64,11 +64,11 @@ export const node: Command = {
   },
   // The other flags have ETCD_ variables, which `readNodeConfig` checks.
   variableFlags: { OWN_FLAGS },
-  async run(argv, warnings) {
+  async run(argv, unknown) {
     ignoreOutputErrors();
     const early = createEarlyLogger();
     const config = readConfig(argv, early);
-    for (const warning of warnings) early.warn(warning);
+    for (const { warning } of unknown) early.warn(warning);
     if (typeof config === "number") return config;
     // Read these before the bootstrap, which can wait for days.
     readAssets();

@@ -15,11 +15,13 @@ import {
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
 import { createServiceWording } from "#discovery/service-wording.ts";
 import { checkOwner } from "#lib/files/check-owner.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
 import { writeUnlessStalled } from "#lib/log/ignore-output-errors.ts";
 import { selectLineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { type Command, printHelp } from "../support/command.ts";
 import { formatManual } from "../support/manual.ts";
+import { checkSpelling, listUnsetVariables } from "../support/misspelt-variables.ts";
 import { waitForStopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
 
@@ -31,6 +33,9 @@ const LINGER_MS = 1000;
 const HELP = `quorate serve: run the discovery service
 
 Usage: quorate serve [FLAGS]
+
+The service does not start if an unknown QUORATE_ variable is within two edits of a setting that
+you have not set, or is that setting's first words. Other unknown variables cause a warning.
 `;
 
 export const serve: Command = {
@@ -45,7 +50,12 @@ export const serve: Command = {
   flags: SERVE_FLAGS,
   commonFlags: ["listen-http", "public-url", "data-dir", "listen-dns", "dns-zone", "public", "contact"],
   variableFlags: ACCEPTED_FLAGS,
-  async run(argv, warnings) {
+  async run(argv, unknown) {
+    // Check this first, because a misspelt variable also explains an error about a missing flag.
+    const parsed = parseFlags(ACCEPTED_FLAGS, argv, process.env);
+    const names = unknown.map(({ name }) => name);
+    if (!parsed.help)
+      checkSpelling(names, listUnsetVariables(ACCEPTED_FLAGS, parsed, process.env), process.env);
     const options = readServeOptions(argv, process.env);
     if (options === undefined) return printHelp(formatManual(serve));
     if (options.etcd === undefined)
@@ -58,7 +68,7 @@ export const serve: Command = {
     const logger = createLogger(options.logLevel, createBatchedWriter(process.stderr), format).child({
       caller: "cli/commands/serve",
     });
-    for (const warning of warnings) logger.warn(warning);
+    for (const { warning } of unknown) logger.warn(warning);
     // Handle signals before opening anything, so that a signal during start-up also stops the service gracefully.
     const stopping = waitForStopSignal((second) => {
       logger.warn({ signal: second }, "received a second signal; exiting immediately");

@@ -19,7 +19,7 @@ export function defineCommandGroup(
     variableFlags: Object.fromEntries(
       Object.entries(entries).map(([word, { flags }]) => [word, mergeFlagGroups(flags)]),
     ),
-    async run(argv, warnings) {
+    async run(argv, unknown) {
       const [first, ...rest] = expandHelp(argv);
       if (needsHelp(first))
         return printHelp(
@@ -27,7 +27,7 @@ export function defineCommandGroup(
           first === undefined,
         );
       const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
-      if (entry !== undefined) return entry.run(rest, warnings);
+      if (entry !== undefined) return entry.run(rest, unknown);
       const advice =
         suggestName("", first, Object.keys(entries)) ?? `\`quorate ${name} --help\` lists the commands`;
       throw new UsageError(`unknown command ${JSON.stringify(first)}`, { advice });
@@ -40,16 +40,16 @@ export function withSubcommands(main: Command, entries: Readonly<Record<string, 
   const manual: Manual = { ...main, subcommands: describeEntries(entries) };
   return {
     ...manual,
-    async run(argv, warnings) {
+    async run(argv, unknown) {
       const [first = "", ...rest] = argv;
       const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
-      if (entry !== undefined) return entry.run(rest, warnings);
+      if (entry !== undefined) return entry.run(rest, unknown);
       const { help, rest: args } = parseFlags(main.flags, argv, {});
       if (help) return printHelp(formatManual(manual));
       const misplaced = args.find((word) => Object.hasOwn(entries, word));
       if (misplaced !== undefined)
         throw new UsageError(`unexpected argument "${misplaced}"`, { advice: "put it before the flags" });
-      return main.run(argv, warnings);
+      return main.run(argv, unknown);
     },
   };
 }

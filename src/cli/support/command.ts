@@ -8,6 +8,7 @@ import { hasJoinSecret, hideArguments } from "#lib/hide-secrets.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { formatManual, type Manual } from "./manual.ts";
+import type { UnknownVariable } from "./unknown-variables.ts";
 
 /** A separate exit code lets a script start a proxy instead of a member. */
 export const EXIT_FULL = 3;
@@ -16,10 +17,10 @@ export interface Command extends Manual {
   /** The flags whose `QUORATE_` variables the command reads; `flags` by default. Any other variable causes a warning. */
   readonly variableFlags?: FlagGroups;
   /**
-   * @param warnings Warnings about the environment, which the command prints or logs.
+   * @param unknown The variables that no command reads. The command prints or logs their warnings.
    * @returns The exit code.
    */
-  readonly run: (argv: readonly string[], warnings: readonly string[]) => Promise<number>;
+  readonly run: (argv: readonly string[], unknown: readonly UnknownVariable[]) => Promise<number>;
 }
 
 interface CommandDefinition<G extends FlagGroups> extends Omit<Manual, "subcommands"> {
@@ -28,6 +29,8 @@ interface CommandDefinition<G extends FlagGroups> extends Omit<Manual, "subcomma
   readonly argumentsMax?: number;
   /** Treats the arguments after `--` as another program's command line, and leaves them out of `args`. */
   readonly wrapsProgram?: boolean;
+  /** Throws if a warning is not enough for one of the variables that no command reads. */
+  readonly checkVariables?: (unknown: readonly string[], parsed: ParsedFlags<G>) => void;
   /** @returns The exit code. */
   readonly run: (
     values: ParsedFlags<G>["values"],
@@ -45,7 +48,7 @@ export function defineCommand<G extends FlagGroups>(definition: CommandDefinitio
     flags,
     argumentWords: argumentsMax === 0 ? [] : definition.argumentWords,
     // oxlint-disable-next-line require-await -- an exception must reject the promise
-    async run(argv, warnings) {
+    async run(argv, unknown) {
       const parsed = parseFlags(flags, argv, process.env);
       if (parsed.help) return printHelp(formatManual(definition));
       hideCommandLine();
@@ -54,7 +57,9 @@ export function defineCommand<G extends FlagGroups>(definition: CommandDefinitio
       // A misplaced join URL has pushed the other arguments aside, so it is the one to complain about.
       if (args.length > argumentsMax)
         checkNoArguments([...args.filter(hasJoinSecret), ...args.slice(argumentsMax)]);
-      for (const warning of warnings) printNote(`warning: ${warning}`);
+      const names = unknown.map(({ name }) => name);
+      definition.checkVariables?.(names, parsed);
+      for (const { warning } of unknown) printNote(`warning: ${warning}`);
       return run(values, args, parsed);
     },
   };

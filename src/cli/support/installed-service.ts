@@ -5,14 +5,23 @@ import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { readEnvironmentFile } from "#cli/doctor/files/environment-file.ts";
 import { parseKeys } from "#discovery/access/key-file.ts";
-import { isExposed, readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
+import {
+  ACCEPTED_FLAGS,
+  isExposed,
+  readServeOptions,
+  type ServeOptions,
+} from "#discovery/config/serve-flags.ts";
 import { EnvironmentError, getErrorCode, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { readForeignFile } from "#lib/files/foreign-files.ts";
+import type { FlagGroups } from "#lib/flags/flags.ts";
+import { type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { parseAlternativeNames } from "#net/pki/certificate-names.ts";
+import { checkSpelling, listUnsetVariables, UNIT_VARIABLES } from "./misspelt-variables.ts";
+import { findUnknownVariables } from "./unknown-variables.ts";
 
 /** The paths of deploy/systemd/quorate-discovery.service. systemd creates `dataDir` at the first start. */
-const UNIT = { settings: "/etc/quorate/discovery.env", dataDir: "/var/lib/quorate/discovery" };
+const UNIT = { settings: "/etc/quorate/discovery.env", dataDir: UNIT_VARIABLES.QUORATE_DATA_DIR };
 
 const LOOPBACK_BY_WILDCARD: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "127.0.0.1" };
 
@@ -52,10 +61,27 @@ export class InstalledService {
 
   /** Reads the unit's settings. Like the unit, it ignores this process's variables. */
   readOptions(): ServeOptions {
-    const { settings, dataDir } = this.#unit;
+    const defaults = { QUORATE_DATA_DIR: this.#unit.dataDir };
+    return this.#readSettings(
+      (variables) => readServeOptions([], { ...defaults, ...variables }) as ServeOptions,
+    );
+  }
+
+  /** @throws UsageError if the unit's settings have a misspelt variable for one of these flags of `quorate serve`. */
+  checkSpelling(flags: FlagGroups): void {
+    this.#readSettings((variables) => {
+      const environment = { QUORATE_DATA_DIR: this.#unit.dataDir, ...variables };
+      const unset = listUnsetVariables(flags, parseFlags(flags, [], variables), variables);
+      checkSpelling(findUnknownVariables(variables, [ACCEPTED_FLAGS]), unset, environment);
+    });
+  }
+
+  /** Passes the variables of the settings file to `use`, and adds the file's name to its UsageError. */
+  #readSettings<T>(use: (variables: Environment) => T): T {
+    const { settings } = this.#unit;
     const { variables } = readEnvironmentFile(settings, read(settings, ""), true);
     try {
-      return readServeOptions([], { QUORATE_DATA: dataDir, ...variables }) as ServeOptions;
+      return use(variables);
     } catch (error) {
       throw error instanceof UsageError
         ? new UsageError(`${settings}: ${error.problem}`, { advice: error.advice })

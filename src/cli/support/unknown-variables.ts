@@ -1,6 +1,6 @@
 /**
- * Finds misspelt environment variables, which would otherwise be ignored silently. They cause only a warning, because
- * another version of quorate may use them.
+ * Finds the environment variables that no command reads, which would otherwise be ignored silently. They cause only a
+ * warning, because they may be a script's own. `misspelt-variables.ts` has the exception.
  */
 
 import { SECRET_VARIABLES } from "#discovery-api/signed/secret-flags.ts";
@@ -16,6 +16,12 @@ import { suggestName } from "#lib/flags/suggest-name.ts";
 export const SERVICE_LINK_VARIABLE =
   /_SERVICE_(?:HOST|PORT(?:_[A-Z0-9_]+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_[A-Z]+)?)?$/;
 
+/** A variable that no command reads. */
+export interface UnknownVariable {
+  readonly name: string;
+  readonly warning: string;
+}
+
 /**
  * Returns the variables that start with `prefix` but set no flag.
  * @param tables The flags of all commands that may share the environment.
@@ -27,9 +33,15 @@ export function findUnknownVariables(
 ): readonly string[] {
   const known = listKnownVariables(tables, prefix);
   return Object.entries(environment)
-    .filter(([name, value]) => name.startsWith(prefix) && value !== undefined && value !== "")
+    .filter(([name, value = ""]) => name.startsWith(prefix) && value !== "" && !isServiceLink(name, value))
     .map(([name]) => name)
-    .filter((name) => !known.has(name) && !SECRET_VARIABLES.has(name) && !SERVICE_LINK_VARIABLE.test(name));
+    .filter((name) => !known.has(name) && !SECRET_VARIABLES.has(name));
+}
+
+/** A link's `NAME_PORT` is a URL, which tells it from a misspelt setting of a port. */
+function isServiceLink(name: string, value: string): boolean {
+  const isBarePort = name.endsWith("_PORT") && !/_SERVICE_PORT|_PORT_\d+_/.test(name);
+  return isBarePort ? /^(?:tcp|udp|sctp):\/\//.test(value) : SERVICE_LINK_VARIABLE.test(name);
 }
 
 /** Returns the warning for an unknown variable. It suggests a known variable if one is spelt almost the same. */

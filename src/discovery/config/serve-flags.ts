@@ -16,7 +16,6 @@ import {
   QUORATE_PREFIX,
   text,
   toVariableName,
-  withFormerName,
 } from "#lib/flags/flags.ts";
 import { checkNoArguments, type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { parseHostPort } from "#lib/flags/parse-host-port.ts";
@@ -150,7 +149,7 @@ export const SERVE_FLAGS = {
     ),
   },
   Registry: {
-    "data-dir": withFormerName("data", text("directory for the registry", "./quorate-data", "DIR")),
+    "data-dir": text("directory for the registry", "./quorate-data", "DIR"),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "storage-limit": integer(
       "maximum size of the registry in MiB; 0 means half of the free disk space or of etcd's quota, up to 4096",
@@ -170,15 +169,11 @@ export const SERVE_FLAGS = {
       1000,
       LIFETIME_MS_MAX,
     ),
-    // Version 0.9 deletes the former name.
-    "cluster-ttl": withFormerName(
-      "report-ttl",
-      duration(
-        "minimum lifetime of a token after completion or a report; 0s is unlimited",
-        "0s",
-        0,
-        LIFETIME_MS_MAX,
-      ),
+    "cluster-ttl": duration(
+      "minimum lifetime of a token after completion or a report; 0s is unlimited",
+      "0s",
+      0,
+      LIFETIME_MS_MAX,
     ),
     "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },

@@ -31,7 +31,7 @@ export interface Flag<T> {
   readonly isCommand?: boolean;
   /** A one-letter alias, for dialects that have them. */
   readonly short?: string;
-  /** Earlier names, newest first. They are never shown, but still work as flags and as variables. */
+  /** The names in earlier versions of etcdctl, newest first. They are never shown, but still work as flags and as variables. */
   readonly formerNames?: readonly string[];
   /**
    * A second name for the command line. Its environment variable is not read, because that variable configures another
@@ -125,7 +125,7 @@ export function withAlias<T>(alias: string, flag: Flag<T>): Flag<T> {
   return { ...flag, alias };
 }
 
-/** Keeps a renamed flag working under its old name and variable. */
+/** Keeps a flag that etcdctl has renamed working under its old name and variable. */
 export function withFormerName<T>(formerName: string, flag: Flag<T>): Flag<T> {
   return { ...flag, formerNames: [formerName, ...(flag.formerNames ?? [])] };
 }

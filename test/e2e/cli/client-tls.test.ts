@@ -19,7 +19,13 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
   const elsewhere = await authority.issue("elsewhere", ["DNS:elsewhere.test"]);
   const start = async (certificate: typeof own, ...more: string[]): Promise<string> => {
     const url = `https://127.0.0.1:${await getFreePort()}`;
-    const flags = ["--listen-http", url, "--listen-dns=", "--data", join(lab.dir, `data-${url.slice(-5)}`)];
+    const flags = [
+      "--listen-http",
+      url,
+      "--listen-dns=",
+      "--data-dir",
+      join(lab.dir, `data-${url.slice(-5)}`),
+    ];
     const files = ["--cert-file", certificate.cert, "--key-file", certificate.key];
     const service = lab.start("quorate", QUORATE, ["serve", ...flags, ...files, ...more]);
     await service.waitForOutput(/ready to serve discovery requests/);

@@ -73,7 +73,7 @@ test("the service notifies systemd when it is ready and when it stops, and feeds
   const listener = lab.start("listener", python, ["-c", LISTENER, socket]);
   await listener.waitForOutput(/listening/);
   const listen = `--listen-http=http://127.0.0.1:${await getFreePort()}`;
-  const flags = ["serve", listen, "--listen-dns=", `--data=${join(lab.dir, "registry")}`];
+  const flags = ["serve", listen, "--listen-dns=", `--data-dir=${join(lab.dir, "registry")}`];
   const service = lab.start("quorate", QUORATE, flags, {
     env: { NOTIFY_SOCKET: socket, WATCHDOG_USEC: "600000" },
   });
@@ -95,15 +95,15 @@ test("quorate-backup keeps the newest backups, and deletes an old one only after
     const PATH = `${join(QUORATE, "..")}:${process.env["PATH"] ?? ""}`;
     return (await lab.run(script, [what, folder], { env: { PATH, BACKUPS_KEPT: "2", ...settings } })).code;
   };
-  expect(await run("discovery", { QUORATE_DATA: join(lab.dir, "nowhere") })).toBe(1);
+  expect(await run("discovery", { QUORATE_DATA_DIR: join(lab.dir, "nowhere") })).toBe(1);
   expect(readdirSync(folder)).toHaveLength(4);
 
   const data = join(lab.dir, "registry");
-  const flags = ["--listen-http=http://127.0.0.1:0", "--listen-dns=", `--data=${data}`];
+  const flags = ["--listen-http=http://127.0.0.1:0", "--listen-dns=", `--data-dir=${data}`];
   const service = lab.start("quorate", QUORATE, ["serve", ...flags]);
   const member = await startSingleMember(lab, node, "infra0");
   await service.waitForOutput(/ready to serve discovery requests/);
-  expect(await run("discovery", { QUORATE_DATA: data })).toBe(0);
+  expect(await run("discovery", { QUORATE_DATA_DIR: data })).toBe(0);
   expect(
     await run("node", { ETCDCTL_ENDPOINTS: `127.0.0.1:1,${member.clientUrl}`, BACKUP_METRICS_DIR: lab.dir }),
   ).toBe(0);

@@ -15,7 +15,7 @@ import { createLogger } from "#lib/log/logger.ts";
 test("a token never appears in the log", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-secrets-"));
   const lines: string[] = [];
-  const flags = ["--listen-http=http://127.0.0.1:0", "--listen-dns=127.0.0.1:0", `--data=${folder}`];
+  const flags = ["--listen-http=http://127.0.0.1:0", "--listen-dns=127.0.0.1:0", `--data-dir=${folder}`];
   const options = readServeOptions([...flags, "--log-level=debug", "--wait-timeout=1s"], {});
   if (options === undefined) throw new Error("no options");
   const serving = await startServing(

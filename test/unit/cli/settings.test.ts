@@ -1,13 +1,11 @@
-/** The settings that must keep working after an upgrade, and the errors for a setting in the wrong place. */
+/** The ways to give a join URL, and the errors for a setting in the wrong place. */
 import { afterEach, expect, test, vi } from "vitest";
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
-import { ACCEPTED_FLAGS } from "#discovery/config/serve-flags.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
-import { type FlagGroups, mergeFlagGroups, toVariableName } from "#lib/flags/flags.ts";
-import { type Environment, findFlag, parseFlags } from "#lib/flags/parse.ts";
+import { type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { runHere } from "./support/run-here.ts";
 
 const KEY = new TokenKey();
@@ -17,50 +15,10 @@ const WORDS: Readonly<Record<string, string>> = {
   OPEN_URL: `http://127.0.0.1:1/${"a".repeat(32)}`,
 };
 
-/** Never remove a name from these two lists. Each flag of `serve` also had a variable. */
-const RELEASED_SERVE_FLAGS = `
-  public contact acme-directory acme-eab-kid acme-eab-hmac-key-file listen-http public-url trust-proxy
-  rate-limit client-limit wait-timeout cert-file key-file client-cert-auth trusted-ca-file
-  client-crl-file new-key admin-key private-metrics require-owner-key data-dir data max-size
-  storage-limit token-ttl cluster-ttl gc-interval allow-custom-tokens store store-endpoints store-srv
-  store-prefix store-cacert store-cert store-key store-user store-password-file store-password
-  listen-dns dns-zone dns-allow-domain dns-caa dns-client-port dns-rate-limit
-  dns-name-server dns-name-server-address dns-secondary dns-allow-transfer log-level log-format
-  memory-limit max-permanent-tokens`;
-const RELEASED_JOIN_VARIABLES = `
-  QUORATE_DISCOVERY QUORATE_SECRET_FILE QUORATE_REPLACE_AFTER QUORATE_DISCOVERY_FALLBACK
-  QUORATE_JOIN_ONLY QUORATE_REJOIN QUORATE_ALLOW_LESS_PROTECTION QUORATE_AGENT_PORT
-  QUORATE_LISTEN_STATUS QUORATE_WATCHDOG QUORATE_NAME_SERVER QUORATE_DRY_RUN QUORATE_ADDRESS
-  QUORATE_BACKUP_TO QUORATE_BACKUP_INTERVAL QUORATE_BACKUP_KEEP QUORATE_MANAGE_SPACE ETCDCTL_CACERT
-  ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_USER ETCDCTL_PASSWORD ETCDCTL_INSECURE_TRANSPORT
-  ETCDCTL_INSECURE_SKIP_TLS_VERIFY QUORATE_DISCOVERY_CACERT QUORATE_DISCOVERY_CERT QUORATE_DISCOVERY_KEY
-  QUORATE_LOG_FORMAT QUORATE_BACKUP_PIECE_INTERVAL QUORATE_EXIT_TO_RESTART QUORATE_REVOKED QUORATE_TLS_SAN
-  QUORATE_MAINTENANCE_WINDOW`;
-
 const split = (text: string): string[] => text.trim().split(/\s+/);
 const run = (line: string) => runHere(split(line).map((word) => WORDS[word] ?? word));
 
 afterEach(() => void vi.unstubAllEnvs());
-
-/** Whether a command reads the variable. It then either accepts the value, or complains about it. */
-function readsVariable(flags: FlagGroups, variable: string): boolean {
-  try {
-    return parseFlags(flags, [], { [variable]: "1" }).given.size === 1;
-  } catch (error) {
-    return String(error).includes(`for ${variable}:`);
-  }
-}
-
-test("serve still has every flag and variable of 0.6", () => {
-  const isKept = (name: string): boolean =>
-    findFlag(mergeFlagGroups(ACCEPTED_FLAGS), name) !== undefined &&
-    readsVariable(ACCEPTED_FLAGS, toVariableName(name, "QUORATE_"));
-  expect(split(RELEASED_SERVE_FLAGS).filter((name) => !isKept(name))).toEqual([]);
-});
-
-test("join still reads every variable of 0.6", () => {
-  expect(split(RELEASED_JOIN_VARIABLES).filter((name) => !readsVariable(JOIN_FLAGS, name))).toEqual([]);
-});
 
 test.for(["QUORATE_JOIN_URL", "ETCD_DISCOVERY"])(
   "a join URL in %s works for join and for an operator's command",

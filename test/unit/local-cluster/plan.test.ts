@@ -68,9 +68,9 @@ test("up lists DNS members by address, and starts unlisted ones as proxies", () 
 });
 
 test("up's hints list the endpoints, repeat a custom directory, and omit `up kill` for two members", () => {
-  const hints = listOpenTokenHints({ ...plan, size: 3 }, "bin/quorate", " --data x");
+  const hints = listOpenTokenHints({ ...plan, size: 3 }, "bin/quorate", " --data-dir x");
   expect(hints).toContain("  export ETCDCTL_ENDPOINTS=127.0.0.1:2379,127.0.0.1:2389,127.0.0.1:2399");
-  expect(hints).toContain("  bin/quorate up kill leader --data x");
+  expect(hints).toContain("  bin/quorate up kill leader --data-dir x");
   // A cluster of two tolerates no failure.
   expect(listOpenTokenHints(plan, "quorate", "").join("\n")).not.toContain("kill");
 });

@@ -10,6 +10,7 @@ import { retentionFlag } from "#agent/rules/backups/retention-flag.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { InstalledService } from "#cli/support/installed-service.ts";
+import { checkSpelling, listUnsetVariables } from "#cli/support/misspelt-variables.ts";
 import { prepareOutput } from "#cli/support/prepare-output.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
@@ -46,11 +47,7 @@ const FLAGS = {
     ),
   },
   Registry: {
-    "data-dir": {
-      ...text("data directory of `quorate serve`", "./quorate-data", "DIR"),
-      // The service still reads this variable, and the two commands often share its settings.
-      fallbackVariable: "QUORATE_DATA",
-    },
+    "data-dir": text("data directory of `quorate serve`", "./quorate-data", "DIR"),
   },
   Store: STORE_FLAGS,
 };
@@ -85,6 +82,12 @@ export const registryBackup = defineCommand({
     "# Back up a registry that is kept in etcd, with the keys of one front end\nquorate registry backup --store etcd --store-endpoints http://10.0.1.11:2379 --data-dir quorate-data registry.db",
   ],
   argumentsMax: 1,
+  checkVariables(unknown, parsed) {
+    const unset = listUnsetVariables(FLAGS, parsed, process.env);
+    // The secret has no flag, and a backup to a directory would silently go unencrypted without it.
+    const lacksSecret = !parsed.given.has("secret-file") && !process.env[SECRET_VARIABLE];
+    checkSpelling(unknown, lacksSecret ? [...unset, SECRET_VARIABLE] : unset, process.env);
+  },
   async run(values, [file], { given }) {
     const { backupFrom: from, to } = values;
     if (to !== "" && (from !== "" || file !== undefined))
@@ -198,6 +201,7 @@ async function saveRegistry(
     throw new UsageError(`both ${dataDir} and the installed service have a registry`, {
       advice: "set --data-dir, or run the command in another directory",
     });
+  installed?.checkSpelling({ Registry: FLAGS.Registry, Store: FLAGS.Store });
   const etcd = installed?.readOptions().etcd ?? readStoreOptions(values, given);
   const folder = installed?.readDataDir() ?? dataDir;
   const files = collectServiceFiles(folder);

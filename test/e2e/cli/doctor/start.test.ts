@@ -116,7 +116,7 @@ test("doctor first reports a discovery service that cannot write", async (contex
   const service = lab.start(
     "quorate",
     QUORATE,
-    ["serve", `--listen-http=${base}`, "--listen-dns=", `--data=${disk.dir}/registry`],
+    ["serve", `--listen-http=${base}`, "--listen-dns=", `--data-dir=${disk.dir}/registry`],
     disk,
   );
   await service.waitForOutput(/ready to serve/);

@@ -23,7 +23,7 @@ test.concurrent.for([
   const [lab, [, dig]] = openLab(context, requireBoth(smallDisks, findProgram("dig")));
   const disk = await openSmallDisk(lab, "64m");
   const port = await getFreePort();
-  const flags = [...more, `--data=${join(disk.dir, "data")}`, `--public-url=http://127.0.0.1:${port}`];
+  const flags = [...more, `--data-dir=${join(disk.dir, "data")}`, `--public-url=http://127.0.0.1:${port}`];
   const service = await Quorate.start(lab, { place: disk.place, port, flags });
   const ask = (...question: readonly string[]): Promise<string> =>
     lab.ok(dig, ["@127.0.0.1", "-p", service.dns.replace(/.*:/, ""), "+short", ...question]);

@@ -86,10 +86,8 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
     `--key-file=${key}`,
     `--memory-limit=${options.memoryLimit}`,
     `--token-ttl=${options.tokenMinutes}m`,
+    `--cluster-ttl=${options.tokenMinutes}m`,
   ];
-  // Until 0.7, the lifetime of a cluster's token had another flag.
-  const help = await lab.ok(options.quorate, ["serve", "--help"]);
-  flags.push(`${help.includes("--cluster-ttl") ? "--cluster-ttl" : "--report-ttl"}=${options.tokenMinutes}m`);
   if (options.storageLimit !== undefined) flags.push(`--storage-limit=${options.storageLimit}`);
   let etcdStore: Program | undefined;
   if (options.store === "etcd") {

@@ -14,7 +14,7 @@ let serving: RunningService;
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "quorate-discover-"));
-  const flags = ["--listen-http=http://127.0.0.1:0", "--listen-dns=", `--data=${folder}`];
+  const flags = ["--listen-http=http://127.0.0.1:0", "--listen-dns=", `--data-dir=${folder}`];
   const options = readServeOptions(flags, {});
   if (options === undefined) throw new Error("no options");
   serving = await startServing(options, silentLogger);

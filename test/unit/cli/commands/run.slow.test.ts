@@ -128,9 +128,9 @@ test.each([
   expect(code).toBe(0);
 });
 
-test("up ignores the service's QUORATE_DATA and the variables of a Kubernetes Service, without a warning", async () => {
+test("up ignores the service's QUORATE_DATA_DIR and the variables of a Kubernetes Service, without a warning", async () => {
   const env = {
-    QUORATE_DATA: "registry",
+    QUORATE_DATA_DIR: "registry",
     QUORATE_PORT: "tcp://10.0.0.11:8087",
     QUORATE_SERVICE_HOST: "10.0.0.11",
   };

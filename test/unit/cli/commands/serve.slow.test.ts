@@ -145,7 +145,7 @@ test("serve exits with 1 and one line when its port is in use", async () => {
   const { port } = taken.address() as AddressInfo;
   const outcome = await quorate([
     "serve",
-    "--data",
+    "--data-dir",
     folder(),
     "--listen-dns=",
     "--log-level",
@@ -168,7 +168,7 @@ test.each([
     1,
     "cannot read a certificate file",
   ],
-  [["--data", "/dev/null/x"], 1, "/dev/null/x"],
+  [["--data-dir", "/dev/null/x"], 1, "/dev/null/x"],
 ])("serve %j exits with %d and one line", async (args, code, message) => {
   const outcome = await quorate(["serve", "--listen-dns=", ...args]);
   expect([outcome.code, outcome.stderr.trim().split("\n").length]).toEqual([code, 1]);
@@ -184,7 +184,7 @@ test("an invalid registry file is rejected in one line", async () => {
   );
   const outcome = await quorate([
     "serve",
-    "--data",
+    "--data-dir",
     data,
     "--listen-dns=",
     "--listen-http",
@@ -196,9 +196,9 @@ test("an invalid registry file is rejected in one line", async () => {
   expect(plain).toEqual([expect.stringMatching(/^quorate: .*registry\.db: it is not an SQLite database/)]);
 });
 
-test("serve logs a warning for an unknown QUORATE_ variable", async () => {
-  const { code, stderr } = await quorate(["serve", "--data", "/dev/null/data"], {
-    env: { QUORATE_DNS_ZONES: "example.com", QUORATE_SIZE: "5" },
+test("serve logs a warning for a misspelt variable whose flag is set", async () => {
+  const { code, stderr } = await quorate(["serve", "--data-dir", "/dev/null/data"], {
+    env: { QUORATE_DNS_ZONES: "example.com", QUORATE_DNS_ZONE: "example.net", QUORATE_SIZE: "5" },
   });
   expect(code).toBe(1);
   const warnings = stderr.split("\n").filter((line) => line.includes('"level":"warn"'));
@@ -211,10 +211,10 @@ test("serve logs a warning for an unknown QUORATE_ variable", async () => {
 });
 
 test("the log follows --log-level and --log-format", async () => {
-  const env = { QUORATE_DNS_ZONES: "example.com" };
+  const env = { QUORATE_COLOUR: "blue" };
   const findWarning = async (flag: string) => {
     const { stderr } = await quorate(["serve", "--data-dir=/dev/null/data", flag], { env });
-    return stderr.split("\n").find((line) => line.includes("QUORATE_DNS_ZONES"));
+    return stderr.split("\n").find((line) => line.includes("QUORATE_COLOUR"));
   };
   expect(await findWarning("--log-level=warn")).toMatch(/^\{/);
   expect(await findWarning("--log-level=error")).toBeUndefined();
@@ -263,7 +263,7 @@ if (STORE === "sqlite")
 
 test("low limits on open files and on memory are reported at the start", async () => {
   const flags = [
-    "--data",
+    "--data-dir",
     folder(),
     "--listen-http=http://127.0.0.1:0",
     "--listen-dns=",

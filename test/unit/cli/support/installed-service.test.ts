@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { InstalledService } from "#cli/support/installed-service.ts";
+import { UNIT_VARIABLES } from "#cli/support/misspelt-variables.ts";
 import { createServiceClient, findInstalledService, SERVICE_FLAGS } from "#cli/support/service-flags.ts";
 import { startServing } from "#discovery/server.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
@@ -10,6 +11,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { createAuthority, getKeyPairFiles, issuePair } from "#net/pki/authority.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createFolderWith } from "#test/unit/cli/doctor/support.ts";
+import { runHere } from "./run-here.ts";
 
 const KEY = "0123456789abcdefghij";
 
@@ -28,11 +30,12 @@ test("a machine on which the service has never run has no installed service", ()
 
 test("the commands look for the service at the paths of its unit", () => {
   const read = (file: string): string => readFileSync(join(import.meta.dirname, "../../../..", file), "utf8");
-  const [, settings, dataDir] =
-    /settings: "(.*?)", dataDir: "(.*?)"/.exec(read("src/cli/support/installed-service.ts")) ?? [];
+  const [, settings] = /settings: "(.*?)"/.exec(read("src/cli/support/installed-service.ts")) ?? [];
   const unit = read("deploy/systemd/quorate-discovery.service");
   expect(unit).toContain(`\nEnvironmentFile=-${settings}\n`);
-  expect(unit).toContain(`\nEnvironment=QUORATE_DATA=${dataDir}\n`);
+  const dataDir = `\nEnvironment=QUORATE_DATA_DIR=${UNIT_VARIABLES.QUORATE_DATA_DIR}\n`;
+  expect(unit).toContain(dataDir);
+  expect(read("deploy/systemd/quorate-backup@.service")).toContain(dataDir);
 });
 
 test.for([
@@ -56,6 +59,20 @@ test("errors about the installed service name its settings file", () => {
   expect(() => install("QUORATE_MAX_SIZE=x").installed.readAddress()).toThrow(
     /discovery\.env: bad value "x"/,
   );
+});
+
+test("registry backup stops if the installed service's data directory is misspelt, and ignores its other typos", async () => {
+  const backUp = async (settings: string): Promise<string> => {
+    const { folder, installed } = install(settings);
+    const find = vi.spyOn(InstalledService, "find").mockReturnValue(installed);
+    const { stderr } = await runHere(["registry", "backup", join(folder, "backup.db")]).finally(() =>
+      find.mockRestore(),
+    );
+    return stderr;
+  };
+  expect(await backUp("QUORATE_DATA=@DIR@/other")).toMatch(/discovery\.env: unknown variable QUORATE_DATA;/);
+  // The service has no registry, so the backup gets as far as looking for it.
+  expect(await backUp("QUORATE_DATA=@DIR@/data\nQUORATE_DNS_ZONES=a.example")).toContain("data/registry.db");
 });
 
 test("the installed service and its key are not used with a server that the user named", () => {

@@ -168,7 +168,7 @@ test.each([
   [["--max-size", "0"], "expected a whole number from 1 to 1000"],
   [["--wait-timeout", "50"], "expected a duration such as 90s"],
   [["--log-level", "loud"], "expected debug or info or warn or error"],
-  [["--data="], "--data-dir must not be empty"],
+  [["--data-dir="], "--data-dir must not be empty"],
   [
     ["--listen-http", "http://127.0.0.1:80", "--listen-http", "https://127.0.0.1:80"],
     "--listen-http lists 127.0.0.1:80 twice; remove one",
@@ -195,10 +195,10 @@ test("only a public service shares out its storage, but both kinds limit permane
   expect(read(["--public=d.example.com"])).toMatchObject({ trustsClients: false, permanentTokensMax: 50 });
 });
 
-test("--cluster-ttl is still accepted as --report-ttl, also instead of the default of --public", () => {
+test("--cluster-ttl replaces the default of --public", () => {
   const isPublic = "--public=d.example.com";
-  expect(readServeOptions([isPublic, "--report-ttl=1h"], {})?.clusterTtlMs).toBe(3_600_000);
-  expect(readServeOptions([isPublic], { QUORATE_REPORT_TTL: "1h" })?.clusterTtlMs).toBe(3_600_000);
+  expect(readServeOptions([isPublic, "--cluster-ttl=1h"], {})?.clusterTtlMs).toBe(3_600_000);
+  expect(readServeOptions([isPublic], { QUORATE_CLUSTER_TTL: "1h" })?.clusterTtlMs).toBe(3_600_000);
 });
 
 test("--rate-limit=0 lifts the limits per network, and --storage-limit still applies", () => {
