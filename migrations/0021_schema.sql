@@ -1,7 +1,7 @@
 -- The registry of the discovery service, in format 21.
 --
 -- A token is one JSON record, which src/discovery/rules/cluster.ts describes, so a new field needs no migration. To
--- change the tables, add a file with the next number, such as 0022_NAME.sql.
+-- change the tables, add the file 0023_NAME.sql. Format 22 has these same tables (see README.md).
 --
 -- A column named *_index holds the index of an event. Times are in milliseconds since 1970.
 

@@ -102,7 +102,6 @@ type ServiceCode =
   | "registry_missing"
   | "registry_newer"
   | "registry_not_a_database"
-  | "registry_older"
   | "registry_read_only"
   | "registry_rejected"
   | "registry_replaced"

@@ -4,6 +4,8 @@
 const AFTER_SCHEME = /(quorate(?:\+\w+)?:\/\/)(?:[^\s@"]{1,200}(?=@)|[0-9a-f]{8}\w*)/gi;
 /** A secret whose scheme is wrong or cut off. */
 const BEFORE_HOST = /(?:(?<!\w)\w{49,}|(?<![0-9a-f])[0-9a-f]{16,})(?=@|%40)/gi;
+/** The secret in a join URL of the form `SERVER/TOKEN#SECRET`, even if it is damaged or cut off. */
+const AFTER_TOKEN = /(\/[0-9a-f]{48}(?:#|%23))[0-9a-f]{8}\w*/gi;
 /**
  * A secret on its own: a run of hex digits that is longer than a token. Folder names, such as those of Docker's
  * volumes, do not match.
@@ -24,7 +26,10 @@ const LOGIN_FLAG = /^--?(?:user|[\w-]*password)$/;
  * etcd keys, which can look like secrets.
  */
 export function hideUrlSecrets(text: string): string {
-  return text.replaceAll(AFTER_SCHEME, "$1SECRET").replaceAll(BEFORE_HOST, "SECRET");
+  return text
+    .replaceAll(AFTER_SCHEME, "$1SECRET")
+    .replaceAll(AFTER_TOKEN, "$1SECRET")
+    .replaceAll(BEFORE_HOST, "SECRET");
 }
 
 /**
@@ -53,6 +58,7 @@ export function hideRcloneOptions(value: string): string {
 
 /** Whether the text contains a join URL, even if either its scheme or its secret is damaged. */
 export function hasJoinSecret(text: string): boolean {
+  if (text.search(AFTER_TOKEN) !== -1) return true;
   // Hex digits after "://USER:" are the password of an ordinary URL, such as a proxy's.
   return /quorate(?:\+\w+)?:\/\/|(?<!\w|:\/\/[^\s/:]*:)(?=\w{0,40}[0-9a-f]{24})\w{49,}(?:@|%40)/i.test(text);
 }

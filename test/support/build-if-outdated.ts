@@ -4,7 +4,7 @@ import { globSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 const ROOT = join(import.meta.dirname, "../..");
-const INPUTS = ["src/**", "scripts/*.ts", "package.json", "package-lock.json"];
+const INPUTS = ["src/**", "migrations/*", "scripts/*.ts", "package.json", "package-lock.json"];
 /** The build writes this file last. */
 const OUTPUT = "dist/index.d.ts";
 

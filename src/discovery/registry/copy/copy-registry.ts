@@ -6,6 +6,7 @@ import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { isJsonObject } from "#lib/json-object.ts";
 import { plural } from "#lib/plural.ts";
+import { hasConvertedFields } from "#migrations/old-record.ts";
 import { INDEX_JUMP } from "../sqlite/sqlite-backup.ts";
 
 export interface CopiedToken {
@@ -39,8 +40,11 @@ export interface CopyTarget {
   add(token: CopiedToken): Promise<void>;
   /** Stores the buffered tokens, and then reads all tokens from the store. */
   readBack(): AsyncIterable<CopiedToken>;
-  /** Makes the registry usable, with a serial above the given one. */
-  publish(position: RegistryPosition): Promise<void>;
+  /**
+   * Makes the registry usable, with a serial above the given one.
+   * @param hasConverted Whether it needs the format that keeps older versions from misreading a converted token.
+   */
+  publish(position: RegistryPosition, hasConverted: boolean): Promise<void>;
   close?(): Promise<void>;
 }
 
@@ -93,7 +97,10 @@ async function transfer(
     );
   if (!isLive) await checkSourceIsIdle(source);
   beforePublish?.();
-  await target.publish({ serial: source.serial + jump, indexFloor: source.indexFloor + jump });
+  await target.publish(
+    { serial: source.serial + jump, indexFloor: source.indexFloor + jump },
+    stored.hasConverted,
+  );
   return stored;
 }
 
@@ -110,12 +117,14 @@ export class Inventory {
   count = 0;
   clusters = 0;
   members = 0;
+  hasConverted = false;
   #digest = 0n;
 
   add(state: TokenRecord): void {
     // Ignore `createdIndex`, because a copy to SQLite may raise it.
     this.#digest += BigInt(`0x${hash("sha256", JSON.stringify({ ...state, createdIndex: 0 }, sortFields))}`);
     this.count++;
+    this.hasConverted ||= hasConvertedFields(state);
     if (!isCluster(state)) return;
     this.clusters++;
     this.members += state.members.length;

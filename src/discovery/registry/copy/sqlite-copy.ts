@@ -1,10 +1,12 @@
 /** An SQLite registry as the source or the target of a copy. */
+
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { getCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { CONVERTED_FORMAT } from "../sqlite/migrations.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
 import { backUpSqlite, finishBackup, isRegistryInUse } from "../sqlite/sqlite-backup.ts";
 import { PartialFile } from "../sqlite/sqlite-file.ts";
@@ -122,10 +124,10 @@ export class SqliteTarget implements CopyTarget {
     yield* readTokens(this.#store, this.#lastIndex, this.location);
   }
 
-  async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
+  async publish({ serial, indexFloor }: RegistryPosition, hasConverted: boolean): Promise<void> {
     this.#store.commit([], Math.max(this.#lastIndex, indexFloor, serial + 1));
     await this.#store.close();
-    finishBackup(this.#part.path, 0, this.#files);
+    finishBackup(this.#part.path, 0, this.#files, hasConverted ? CONVERTED_FORMAT : undefined);
     checkTargetIsFree(this.location, this.#purpose);
     this.#part.publish();
   }

@@ -71,7 +71,7 @@ type PendingChange = StoreChange & { readonly stored: PromiseWithResolvers<void>
 /**
  * Opens or creates the registry file and migrates it to the newest schema. On a full disk, an existing registry still
  * opens, because clusters depend on its DNS names. Its changes and `checkWritable` fail until there is room.
- * @throws EnvironmentError registry_in_use, registry_newer, registry_older, registry_foreign, registry_not_a_database,
+ * @throws EnvironmentError registry_in_use, registry_newer, registry_foreign, registry_not_a_database,
  *   registry_corrupt, registry_unfinished, registry_read_only, registry_unwritable, disk_full, disk_error.
  */
 export async function openSqliteRegistry(
@@ -81,7 +81,7 @@ export async function openSqliteRegistry(
 ): Promise<SqliteRegistry> {
   let db: Database.Database | undefined;
   try {
-    db = openRegistryFile(path, logger);
+    db = await openRegistryFile(path, logger);
     const registry = new SqliteRegistry(db, logger.child({ caller: "discovery/registry" }), cacheBytes);
     await registry.checkWritable().catch((error: unknown) => {
       if (!isDiskFault(error)) throw error;

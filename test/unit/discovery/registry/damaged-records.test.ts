@@ -57,10 +57,6 @@ describe.for(RAW_STORES)("a damaged record in $name", ({ createStore }) => {
   test.for([
     ["invalid JSON", (text: string) => text.slice(0, -9)],
     ["an unknown kind", (text: string) => text.replace('"open"', '"future"')],
-    [
-      "a place that version 0.5 reserved",
-      (text: string) => text.replace('"answered"', '"isReserved":true,$&'),
-    ],
     ["another token's name", (text: string) => text.replace(DAMAGED, "discovery/other")],
   ] as const)("with %s fails every request for its token until it is repaired", async ([, damage]) => {
     const store = createStore();

@@ -118,9 +118,9 @@ export async function crashDuringCopy<From, To>(
             location: opened.location,
             add: (token) => opened.add(token).then(() => history.sendRequest(discovery)),
             readBack: () => opened.readBack(),
-            async publish(position) {
+            async publish(position, hasConverted) {
               allowed = ["unfinished", complete];
-              await opened.publish(position);
+              await opened.publish(position, hasConverted);
               allowed = [complete];
             },
             close: async () => opened.close?.(),

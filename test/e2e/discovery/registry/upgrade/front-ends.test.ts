@@ -1,5 +1,7 @@
 /** Front ends of different versions that use the same registry in etcd. */
+
 import { expect, test } from "vitest";
+import { CONVERTED_FORMAT } from "#discovery/registry/etcd/meta.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { fillRegistry } from "./fill-registry.ts";
 import {
@@ -82,7 +84,7 @@ test.concurrent("a forgotten front end neither answers from its caches nor write
   await context.expect.poll(() => readSerial(site, old)).toBeGreaterThan(serial);
   // The new serial has emptied the caches, so fill them again.
   await Promise.all([askOld(), getAll(old, paths)]);
-  const format = meta.format + 1;
+  const format = CONVERTED_FORMAT + 1;
   await store.write([["meta", JSON.stringify({ ...meta, serialBase, format })]]);
 
   await context.expect.poll(askOld).toEqual(new Set(["SERVFAIL"]));

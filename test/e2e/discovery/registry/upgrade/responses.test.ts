@@ -24,7 +24,7 @@ test.concurrent.for(STORE_TYPES)(
       site.serve("current", store),
       readRegistry(site, reference),
     ]);
-    expect(service.program.output).not.toContain("upgrading the registry");
+    expect(service.program.output).not.toContain("converted the registry");
     context.expect.soft(await readRegistry(site, service)).toEqual(before);
     expect(await readSerial(site, service)).toBeGreaterThanOrEqual(serial);
 

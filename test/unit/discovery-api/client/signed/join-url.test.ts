@@ -1,10 +1,10 @@
 import { inspect } from "node:util";
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { formatJoinUrl, isJoinUrl, readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { catchRejection } from "#lib/errors.ts";
-import { hideSecrets } from "#lib/hide-secrets.ts";
+import { hideSecrets, hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { revealsSecret } from "#test/support/damage-join-url.ts";
 
 /** The example in docs/reference/protocol.md, whose checksum is from sha256sum. */
@@ -57,4 +57,26 @@ test("random damage never names another token or an open one, and no result reve
 
 test("an access key's secret in a bucket's URL is hidden too", () => {
   expect(hideSecrets('"s3://AKIA:wJalr/K7MD@bucket/etcd"')).toBe('"s3://AKIA:SECRET@bucket/etcd"');
+});
+
+describe("a join URL of the form SERVER/TOKEN#SECRET", () => {
+  // These secrets have no checksum.
+  const secret = "5e".repeat(32);
+  const url = `https://example.com/a/${new TokenKey(secret).token}`;
+
+  test("gives the same key as its secret, and is hidden in logs", () => {
+    const { url: pageUrl, key } = readJoinUrl(`${url}#${secret}\n`);
+    expect([pageUrl, key?.reveal(), isJoinUrl(`${url}#${secret}`)]).toEqual([url, secret, true]);
+    expect(hideUrlSecrets(`got "${url}#${secret}"`)).toBe(`got "${url}#SECRET"`);
+  });
+
+  test.for([secret.slice(0, 40), `${secret}/`, `6${secret.slice(1)}`])(
+    "with the secret %s is damaged",
+    (damaged) => {
+      expect(() => readJoinUrl(`${url}#${damaged}`)).toThrow(
+        /^the join URL is damaged: the secret after "#"/,
+      );
+      expect(hideUrlSecrets(`${url}#${damaged}`)).not.toContain("e5e5e5e5");
+    },
+  );
 });

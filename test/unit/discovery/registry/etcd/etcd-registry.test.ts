@@ -356,7 +356,7 @@ describe("in the etcd store,", () => {
   test(
     "a newer format stops new and running front ends",
     inSimulatedTime(async (a, _b, site) => {
-      site.etcd.write({ type: "put", key: LAYOUT.meta, value: '{"format":3}' });
+      site.etcd.write({ type: "put", key: LAYOUT.meta, value: '{"format":4}' });
       expect(await getOutcome(site.start())).toBe("registry_newer");
       await site.time.sleep(2000);
       expect(await getOutcome(create(a))).toBe("registry_newer");

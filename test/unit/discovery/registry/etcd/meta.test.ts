@@ -3,7 +3,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
 import { parseMeta } from "#discovery/registry/etcd/meta.ts";
-import { prefixSpan } from "#etcd-api/client/keyspace.ts";
 import { Deployment, LAYOUT } from "#test/sim/registry/deployment.ts";
 import { request, TOKEN } from "#test/unit/discovery/support/make.ts";
 
@@ -40,20 +39,6 @@ test("a front end marks a prefix again that has lost the key, and keeps its toke
   expect(await site.time.run(discovery.tokens.find(token))).toMatchObject({ type: "live" });
 });
 
-test.for([
-  ["its meta", LAYOUT.meta, { format: 1, indexFloor: 70, serialBase: 500 }],
-  ["a token, if it has no meta", LAYOUT.tokenKey(TOKEN), { format: 1, index: 3, writes: [], state: {} }],
-] as const)("a registry from before 0.7 is recognized by %s, and stays unchanged", async ([, key, value]) => {
-  const site = new Site();
-  site.put(key, value);
-  const before = site.etcd.range(prefixSpan(LAYOUT.prefix));
-  await expect(site.time.run(site.start())).rejects.toMatchObject({
-    code: "registry_older",
-    message: expect.stringContaining("upgrade to quorate 0.7 first"),
-  });
-  expect(site.etcd.range(prefixSpan(LAYOUT.prefix))).toEqual(before);
-});
-
 describe("a front end drops its caches", () => {
   async function startWithCachedToken() {
     const site = new Site();
@@ -67,7 +52,7 @@ describe("a front end drops its caches", () => {
 
   test("when the registry gets a newer format", async () => {
     const { site, onReset, read } = await startWithCachedToken();
-    site.put(LAYOUT.meta, { ...site.meta, format: 3 });
+    site.put(LAYOUT.meta, { ...site.meta, format: 4 });
     await site.time.pass(3000);
     expect(onReset).toHaveBeenCalledOnce();
     await expect(read()).rejects.toMatchObject({ code: "registry_newer" });

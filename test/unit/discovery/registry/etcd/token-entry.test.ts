@@ -16,11 +16,14 @@ test("a record is read only under its own token and in a known format", () => {
   expect(parseEntry(TOKEN, JSON.stringify({ ...record, format: 1 }))).toBeUndefined();
 });
 
-test("a DNS token is rejected if version 0.5 has given a member another host name", () => {
+test("a DNS token keeps a member's converted host name", () => {
   const state = newDnsCluster(listMembers(1));
   const members = state.members.map((member) => ({ ...member, hostLabel: "8e9e05c52164694d" }));
   expect(parseEntry(TOKEN, JSON.stringify({ ...record, state }))).toBeDefined();
-  expect(parseEntry(TOKEN, JSON.stringify({ ...record, state: { ...state, members } }))).toBeUndefined();
+  expect(parseEntry(TOKEN, JSON.stringify({ ...record, state: { ...state, members } }))?.state).toEqual({
+    ...state,
+    members,
+  });
 });
 
 test("a record with a damaged signed message is rejected, but one with an unknown report field is read", () => {

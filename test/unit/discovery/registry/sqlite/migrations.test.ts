@@ -1,12 +1,10 @@
-/** The registry's format: what is too old, and later migrations. */
+/** The registry's format: its schema, and later migrations. */
 
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
-import { packServiceFiles, unpackServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
-import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import { openSqliteRegistry, type SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { toStoreChange } from "#discovery/registry/store.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -57,20 +55,8 @@ test("a new token never replaces a live one with the same name", async () => {
   expect((await store.scan(undefined)).states).toEqual([before]);
 });
 
-test("a registry with an older format is rejected and stays unchanged", async () => {
-  const path = createRegistry("PRAGMA user_version = 20");
-  packServiceFiles(openDatabase(path), [{ path: "admin.key", content: Buffer.from("secret") }]);
-  const before = readFileSync(path);
-  const message = `registry ${path}: it has format 20, which is from before quorate 0.7`;
-  expect(() => unpackServiceFiles(path)).toThrow(message);
-  await expect(openSqliteRegistry(path)).rejects.toThrow(message);
-  await expect(backUpSqlite(path, `${path}.backup`)).rejects.toThrow(message);
-  expect(readFileSync(path).equals(before)).toBe(true);
-  expect(readdirSync(dirname(path))).toEqual(["registry.db"]);
-});
-
 describe("migrations", () => {
-  const next = { version: 22, sql: "CREATE TABLE more (a INTEGER)" };
+  const next = { version: 23, sql: "CREATE TABLE more (a INTEGER)" };
   const migrations = [...readMigrations().slice(0, 1), next];
 
   test("run once, and give an existing registry the structure of a new one", () => {
@@ -79,23 +65,23 @@ describe("migrations", () => {
     migrate(existing, silentLogger, migrations);
     const created = openDatabase(":memory:");
     migrate(created, silentLogger, migrations);
-    expect(readStructure(existing)).toEqual({ ...readStructure(created), format: 22 });
+    expect(readStructure(existing)).toEqual({ ...readStructure(created), format: 23 });
     expect(existing.prepare("SELECT * FROM more").all()).toEqual([]);
   });
 
   test("are rolled back together if one fails", () => {
     const db = openDatabase(createRegistry());
     const before = readStructure(db);
-    const broken = { version: 23, sql: "SELECT * FROM nowhere" };
+    const broken = { version: 24, sql: "SELECT * FROM nowhere" };
     expect(() => migrate(db, silentLogger, [...migrations, broken])).toThrow("nowhere");
     expect(readStructure(db)).toEqual(before);
   });
 
   test("with a gap in their numbers are rejected", () => {
     const folder = createTemporaryFolder();
-    for (const name of ["0021_schema.sql", "0022_next.sql"]) writeFileSync(join(folder, name), "");
-    expect(readMigrations(folder).map(({ version }) => version)).toEqual([21, 22]);
-    writeFileSync(join(folder, "0024_late.sql"), "");
+    for (const name of ["0021_schema.sql", "0023_next.sql"]) writeFileSync(join(folder, name), "");
+    expect(readMigrations(folder).map(({ version }) => version)).toEqual([21, 23]);
+    writeFileSync(join(folder, "0025_late.sql"), "");
     expect(() => readMigrations(folder)).toThrow("gap");
   });
 });

@@ -75,8 +75,8 @@ describe("the registry file", () => {
     expect((await openStore(path)).load(cluster.token)).toEqual(cluster);
   });
 
-  test("is opened with full sync, WAL mode and an exclusive lock", () => {
-    const db = openRegistryFile(join(createTemporaryFolder(), "registry.db"), silentLogger);
+  test("is opened with full sync, WAL mode and an exclusive lock", async () => {
+    const db = await openRegistryFile(join(createTemporaryFolder(), "registry.db"), silentLogger);
     onTestFinished(() => {
       db.close();
     });
