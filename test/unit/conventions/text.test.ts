@@ -1,5 +1,6 @@
 /** Text that no file may contain. Each test's name says how to fix a failure. */
 import { expect, test } from "vitest";
+import { VERSION } from "#lib/version.ts";
 import { findMatchingLines, projectFiles, read } from "./support/files.ts";
 
 const THIS = "test/unit/conventions/text.test.ts";
@@ -48,6 +49,17 @@ test("no file names the host of a package registry or mirror", () => {
   const hosts = ["registry.npmjs", "registry.yarnpkg", "deb.debian", "snapshot.debian", "proxy.golang"];
   const pattern = new RegExp(hosts.map((host) => host.replace(".", "\\.")).join("|"));
   expect(findMatchingLines(files, pattern)).toEqual([]);
+});
+
+test("src and deploy name no earlier version of quorate: the past belongs in migrations/ and the changelog", () => {
+  const shipped = files.filter((file) => /^(?:src|deploy)\//.test(file));
+  const minors = Array.from({ length: Number(VERSION.split(".")[1]) - 1 }, (_, at) => at + 1);
+  const earlier = `0\\.(?:${minors.join("|")})`;
+  // A bare 0.5 is usually a factor or a duration, so look for the words that make it a version.
+  const words = "quorate|versions?|releases?|charts?|before|since|until|than|from|to|of|in|under";
+  const named = `\\b(?:${words}) v?${earlier}(?![.,]?\\d| ?(?:%|m?s\\b))`;
+  const complete = `(?<![\\d.])${earlier}\\.\\d+(?![.\\d]*\\d)`;
+  expect(findMatchingLines(shipped, new RegExp(`${named}|${complete}`, "i"))).toEqual([]);
 });
 
 test("text files end with one newline and have no blanks at the end of a line", () => {
