@@ -37,7 +37,7 @@ export function runScript<G extends FlagGroups>(
   { name, flags, args, note }: Script<G>,
   main: (values: ScriptValues<G>, rest: readonly string[]) => number | Promise<number>,
 ): Promise<void> {
-  const prefix = `QUORATE_${name.toUpperCase()}_`;
+  const prefix = `QUORATE_${name.toUpperCase().replaceAll("-", "_")}_`;
   return runMain(name, (argv) => {
     const { values, rest, help } = parseFlags(flags, argv, process.env, prefix);
     if (help) {

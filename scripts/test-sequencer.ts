@@ -5,7 +5,7 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 const LONG =
-  /(?:whole-life|first-seeds|mixed|differential|rolling|ctl\/ctl|package|routine|guides\/pages|kubernetes\/guides|(?:tunnel|main)\.isolated)\.test\.ts$/;
+  /(?:whole-life|stored-data\/stored-data|first-seeds|mixed|differential|rolling|ctl\/ctl|package|routine|guides\/pages|kubernetes\/guides|(?:tunnel|main)\.isolated)\.test\.ts$/;
 
 export class TestSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

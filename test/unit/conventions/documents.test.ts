@@ -49,7 +49,7 @@ test("files that documents name in code exist", () => {
 test("commands that documents and headers name exist", () => {
   const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
   const named = [...documents, ...projectFiles.filter((file) => file.endsWith(".ts"))].flatMap((file) =>
-    [...read(file).matchAll(/`npm run ([\w:]+)/g)].map(([, name = ""]) => ({ file, name })),
+    [...read(file).matchAll(/`npm run ([\w:-]+)/g)].map(([, name = ""]) => ({ file, name })),
   );
   expect(named.length).toBeGreaterThan(10);
   expect(named.filter(({ name }) => !Object.hasOwn(scripts, name))).toEqual([]);
