@@ -20,7 +20,7 @@ export const registryInSqlite: Story<RegistryFixture> = {
       const backUp = ["registry", "backup", ...SQLITE.flags];
       await site.runQuorate([...backUp, "backup.db"]);
       await keep("registry-backup", ["backup.db"], fixture);
-      await site.runQuorate([...backUp, "--backup-to=backups"], { QUORATE_SECRET: secret });
+      await site.runQuorate([...backUp, "--to=backups"], { QUORATE_SECRET: secret });
       const encrypted: RegistryFixture = { secret, ...fixture };
       await keep("registry-backup-encrypted", ["backups"], encrypted);
     });
