@@ -70,7 +70,7 @@ export async function convertRegistry(link: StoreLink, metaPair: KeyspacePair | 
   await changeMeta(link, (it) =>
     it.isConverted ? it : { ...it, isConverted: true, serialBase: it.serialBase + 1 },
   );
-  link.logger.info({ from: meta.format, to: CONVERTED_FORMAT }, "converted the registry");
+  link.logger.info({ to: CONVERTED_FORMAT }, "converted the registry");
   return true;
 }
 

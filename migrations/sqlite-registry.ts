@@ -88,7 +88,7 @@ export async function convertRegistry(db: Database.Database, logger: Logger): Pr
     db.exec("COMMIT");
   } catch (error) {
     logger.error(
-      "the registry was not converted, and is unchanged; a conversion needs free space of three times its size",
+      "the registry was not converted, and is unchanged; a conversion needs free space of four times its size",
     );
     throw error;
   } finally {

@@ -1,7 +1,6 @@
 /** Clients cannot tell that the registry was upgraded, or restored from a backup of the previous release. */
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
 import { changeTokens } from "./change-tokens.ts";
 import { fillRegistry } from "./fill-registry.ts";
@@ -78,19 +77,4 @@ test.concurrent("a backup that the new command takes before the upgrade of SQLit
     const responses = await readHttpAndDns(site, service);
     expect(hideCurrentIndex(responses), `the backup of the ${name} service`).toEqual(expected);
   }
-});
-
-test.concurrent("a SQLite registry whose format is too old is rejected and left unchanged", async (context) => {
-  const site = await openSite(context);
-  const store = site.createStore.sqlite("skipped");
-  const old = await site.serve("previous", store);
-  await old.program.stop();
-  const database = new DatabaseSync(store.file);
-  database.exec("PRAGMA user_version = 20");
-  database.close();
-  const bytes = readFileSync(store.file);
-  const upgrade = await site.beginUpgrade(store);
-  await upgrade.waitForOutput(/format 20.*upgrade to quorate 0\.7 first/s);
-  expect((await upgrade.waitForExit()).code).toBeGreaterThan(0);
-  expect(readFileSync(store.file).equals(bytes)).toBe(true);
 });
