@@ -4,6 +4,7 @@
  */
 import { Registry } from "@prometheus-io/client";
 import type { Logger } from "pino";
+import { getMembers, getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { createFallback } from "#etcd-api/server/bridge.ts";
 import { GrpcServer } from "#etcd-api/server/server.ts";
@@ -39,7 +40,7 @@ import { createNodeMetrics, registerFeatureMetrics } from "./member/node-metrics
 import { hasNoCertificate, openTlsSide } from "./member/node-tls.ts";
 import { type RunningNode, startNode } from "./member/start.ts";
 import type { NodeLog } from "./node-log.ts";
-import { getDowngradeEnabled, getMembers, getVersion } from "./peer/cluster-http.ts";
+import { getDowngradeEnabled } from "./peer/cluster-http.ts";
 
 /** The time that client requests in flight get to finish at shutdown. */
 const CLIENTS_DEADLINE_MS = 5000;

@@ -3,7 +3,7 @@
  * immediately, and keys expire only when the test calls `expire`.
  */
 
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { applyRequest } from "#etcd-core/state/v2store/apply.ts";
 import { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
 import { type RaftStatus, type V2Node } from "#node/api/v2/v2-node.ts";

@@ -2,6 +2,7 @@
 
 import { statSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
+import { getMembers } from "#etcd-api/peers/peer-requests.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { Metadata } from "#etcd-api/proto/metadata.ts";
 import type { TlsFlags } from "#etcd-core/config/node-config.ts";
@@ -13,7 +14,6 @@ import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { formatHostHeader, parseDialTarget } from "#net/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
 import type { KeyPairFiles } from "#net/pki/key-pair.ts";
-import { getMembers } from "#node/peer/cluster-http.ts";
 import { type ClusterMembers, hasLeader, type MemberStatus } from "../rules/machine-status.ts";
 import { parseMemberMetrics } from "../rules/membership/peer-traffic.ts";
 import { findFirstExpiry, findInvalidCertificate } from "./own-connector.ts";

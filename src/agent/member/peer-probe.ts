@@ -2,12 +2,13 @@
 
 import { once } from "node:events";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { getMembers, getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { formatId, toNumericId, withHexId } from "#etcd-api/proto/member-id.ts";
 import { dial } from "#net/client/dial.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
 import { probeConnection } from "#net/client/probe-connection.ts";
-import { getDowngradeEnabled, getMembers, getVersion } from "#node/peer/cluster-http.ts";
+import { getDowngradeEnabled } from "#node/peer/cluster-http.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";
 import type { KeyspaceHash } from "#node/peer/interfaces.ts";
 import type { AskAgent } from "../machine.ts";

@@ -4,9 +4,9 @@ import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
 import type { ReportedAlarm, ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import { ANY_KEY, type MemberConnection } from "#etcd-api/client/member-connection.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 
 const TIMEOUT_MS = 5000;

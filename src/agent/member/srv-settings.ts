@@ -1,6 +1,7 @@
 /** Replaces etcd's `--discovery-srv` with a member list, because etcd can only ask the system's resolver. */
 
 import type { Logger } from "pino";
+import { getMembers } from "#etcd-api/peers/peer-requests.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
@@ -9,7 +10,6 @@ import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { checkNotFounded } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls } from "#node/bootstrap/cluster-checks.ts";
 import { findSrvMembers } from "#node/bootstrap/srv-members.ts";
-import { getMembers } from "#node/peer/cluster-http.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "./cluster-access.ts";
 
 /** Looks up the SRV records, and returns etcd's settings for its first start, by flag name. @throws RefusedError */

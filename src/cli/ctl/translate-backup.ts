@@ -4,14 +4,14 @@
  * `etcdutl/etcdutl/backup_command.go@v3.5.16` (translateWAL, mustTranslateV2store).
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
+import { encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { decodePayload } from "#etcd-api/proto/payload.ts";
 import type { BboltDatabase } from "#etcd-core/bbolt/database.ts";
 import type { BboltBucket, BboltItem } from "#etcd-core/bbolt/writer.ts";
 import { RaftCluster } from "#etcd-core/cluster/raft-cluster.ts";
 import { MEMBERS_KEY, parseAttributesKey, REMOVED_KEY } from "#etcd-core/cluster/store-keys.ts";
-import type { Member } from "#etcd-core/members/member.ts";
-import { encodeMemberContext } from "#etcd-core/members/member-json.ts";
 import { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { confChangeV1 } from "#raft/conf.ts";

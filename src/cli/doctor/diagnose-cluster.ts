@@ -6,15 +6,15 @@ import { ServerProbe } from "#cli/support/server-probe.ts";
 import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
 import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
+import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
 import { looksLikeJoinUrl } from "#etcd-core/config/agent-only.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import type { ClientTls, TlsFiles } from "#net/pki/tls.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
-import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { assessClientRecords, type ClientRecord } from "./assess/client-records.ts";
 import { assessDns, type DnsFacts, getSrvRecords } from "./assess/dns.ts";
 import { assessRunningCluster, isMute } from "./assess/health.ts";
@@ -266,11 +266,11 @@ export async function diagnosePeers(
 function findLikeliestCluster(
   peers: readonly PeerFacts[],
   listing: TokenListing | undefined,
-): RemoteCluster | undefined {
+): Cluster | undefined {
   const all = peers.flatMap(({ answer }) => answer ?? []);
   const own = all.filter(({ clusterId }) => formatId(clusterId) === listing?.clusterId);
   const answers = own.length > 0 ? own : all;
-  const countVotes = ({ members }: RemoteCluster): number =>
+  const countVotes = ({ members }: Cluster): number =>
     answers.filter((each) => isSameMemberList(each.members.map(withHexId), members.map(withHexId))).length;
   return answers.toSorted((a, b) => countVotes(b) - countVotes(a))[0];
 }

@@ -3,10 +3,10 @@
  * `server/etcdserver/raft.go` (restartAsStandaloneNode, getIDs, createConfigChangeEnts).
  */
 
+import { encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { type ConfState, compareIds, confChangeV1 } from "#raft/conf.ts";
 import { decodeConfChangeEntry, toConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType, type HardState } from "#raft/message.ts";
-import { encodeMemberContext } from "../members/member-json.ts";
 
 /**
  * Placeholder peer URLs for a member that has to add itself again. The operator corrects the URL with `member update`.

@@ -4,14 +4,14 @@
  * `server/etcdserver/api/membership/store.go`, `server/mvcc/buckets`, `server/etcdserver/backend.go`.
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
+import { decodeContext, encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { ConfState } from "#raft/conf.ts";
-import type { Member } from "../members/member.ts";
-import { decodeContext, encodeMemberContext } from "../members/member-json.ts";
 import type { Backend } from "../storage/backend.ts";
 import type { RaftCluster } from "./raft-cluster.ts";
 

@@ -4,11 +4,7 @@
  * `server/etcdserver/{server,apply_v2}.go`.
  */
 
-import type { Request } from "#etcd-api/proto/request.ts";
-import { assert } from "#lib/assert.ts";
-import { RefusedError } from "#lib/errors.ts";
-import type { ConfChangeV1 } from "#raft/conf.ts";
-import type { Attributes, Member } from "../members/member.ts";
+import type { Attributes, Member } from "#etcd-api/peers/member.ts";
 import {
   compareMembers,
   decodeContext,
@@ -16,7 +12,11 @@ import {
   parseRaftAttributes,
   renderAttributes,
   renderRaftAttributes,
-} from "../members/member-json.ts";
+} from "#etcd-api/peers/member-json.ts";
+import type { Request } from "#etcd-api/proto/request.ts";
+import { assert } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { ConfChangeV1 } from "#raft/conf.ts";
 import type { Event, NodeView } from "../state/v2store/event.ts";
 import type { Nanoseconds, TreeStore, TtlOptions } from "../state/v2store/tree-store.ts";
 import { V2Error } from "../state/v2store/v2-error.ts";

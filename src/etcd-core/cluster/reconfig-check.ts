@@ -3,8 +3,9 @@
  * returns the reason to reject, if any. Pure. Source: etcd `server/etcdserver/server.go` (mayAddMember,
  * mayRemoveMember, mayPromoteMember, isLearnerReady), `util.go`, `api/membership/cluster.go` (IsReadyTo…).
  */
+
+import type { Member } from "#etcd-api/peers/member.ts";
 import { getQuorum } from "#lib/quorum.ts";
-import type { Member } from "../members/member.ts";
 import type { CheckRejection } from "./rejection.ts";
 
 /** A member is healthy once it has been connected for this long. */

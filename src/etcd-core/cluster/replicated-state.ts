@@ -3,13 +3,13 @@
  * appliers and snapshots change it.
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
 import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { EMPTY_REQUEST } from "#etcd-api/proto/request.ts";
 import { assert } from "#lib/assert.ts";
 import { catchRejection, type RefusedError } from "#lib/errors.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import type { Snapshot } from "#raft/message.ts";
-import type { Member } from "../members/member.ts";
 import { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import { type Downgrade, readDowngrade, readVersion } from "./member-buckets.ts";

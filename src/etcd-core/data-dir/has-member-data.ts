@@ -1,12 +1,12 @@
 /** Finds out what a stopped member's data directory holds. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import type { Member } from "#etcd-api/peers/member.ts";
+import { decodeContext } from "#etcd-api/peers/member-json.ts";
 import { EnvironmentError, getErrorMessage, hasCode } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { hasBboltData, readBbolt } from "../bbolt/reader.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import type { Member } from "../members/member.ts";
-import { decodeContext } from "../members/member-json.ts";
 import { readFileConsistentIndex } from "../storage/consistent-index.ts";
 import { findNewestGeneration, getGenerationPath } from "../storage/generations.ts";
 import { type FileContents, readSqlite } from "../storage/sqlite-file.ts";

@@ -1,5 +1,6 @@
 /** Creates the data directory of a new cluster's member from a database. Source: etcd `etcdutl/snapshot/v3_snapshot.go`. */
 import { dirname, join } from "node:path";
+import { encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { UsageError } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
@@ -12,7 +13,6 @@ import { layOutFile } from "../bbolt/writer.ts";
 import { renderConfStateJson } from "../cluster/member-buckets.ts";
 import { RaftCluster } from "../cluster/raft-cluster.ts";
 import { buildFoundingEntries, type FoundedCluster } from "../members/founding.ts";
-import { encodeMemberContext } from "../members/member-json.ts";
 import { SnapshotFolder } from "../snap/snapshot-folder.ts";
 import { TreeStore } from "../state/v2store/tree-store.ts";
 import {

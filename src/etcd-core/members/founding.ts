@@ -3,13 +3,13 @@
  * `server/etcdserver/{raft,api/membership/cluster}.go` (startNode, NewClusterFromURLsMap), `raft/bootstrap.go`.
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
+import { compareMembers, encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { computeClusterId, computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import type { Entry } from "#raft/message.ts";
-import type { Member } from "./member.ts";
-import { compareMembers, encodeMemberContext } from "./member-json.ts";
 
 /** The term of the founding entries. The first election is for the next term. */
 export const FOUNDING_TERM = 1;

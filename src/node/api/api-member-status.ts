@@ -1,5 +1,5 @@
 /** The part of a member's state that both client APIs read. */
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 
 export interface ApiMemberStatus {
   readonly memberId: bigint;

@@ -15,12 +15,12 @@ import {
   type RegistrationMark,
   type TokenProtocol,
 } from "#discovery-api/client/registration/token-protocol.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { NameResolver } from "#lib/resolver.ts";

@@ -1,5 +1,5 @@
-/** The requests that a starting node sends to peer URLs. `src/node/peer/cluster-http.ts` implements them. */
-import type { Member } from "#etcd-core/members/member.ts";
+/** The requests that a starting node sends to peer URLs. `peer-requests.ts` and `cluster-http.ts` implement them. */
+import type { Member } from "#etcd-api/peers/member.ts";
 
 export interface ClusterClient {
   /** `GET /members`. Rejects unless a valid response arrives in time. */

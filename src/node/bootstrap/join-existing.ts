@@ -5,9 +5,9 @@
 
 import type { Logger } from "pino";
 import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#etcd-api/proto/etcd-version.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { AddressResolver } from "#lib/resolver.ts";

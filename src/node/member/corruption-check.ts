@@ -4,8 +4,8 @@
  */
 
 import type { Logger } from "pino";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";

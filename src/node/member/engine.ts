@@ -5,13 +5,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { Request } from "#etcd-api/proto/request.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { V3Kind, V3RequestInits, V3Responses } from "#etcd-api/proto/v3-requests.ts";
 import { versionTooLowError } from "#etcd-core/cluster/version.ts";
 import type { V3Config } from "#etcd-core/config/v3-config.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { SnapshotFolder } from "#etcd-core/snap/snapshot-folder.ts";
 import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
 import type { WatchHub } from "#etcd-core/state/mvcc/watch-hub.ts";

@@ -1,11 +1,12 @@
 /** Fetches the versions of other members. Source: etcd `server/etcdserver/cluster_util.go` (getVersions). */
 
 import type { Logger } from "pino";
+import type { Member } from "#etcd-api/peers/member.ts";
+import { getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { MemberRequestOptions } from "#net/client/http-client.ts";
-import { getVersion, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
+import { VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 
 /** A member that responds on none of its URLs maps to undefined. Never rejects. */
 export type FetchVersions = (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;

@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";

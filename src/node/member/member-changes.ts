@@ -4,6 +4,8 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
+import type { Member } from "#etcd-api/peers/member.ts";
+import { encodeMemberContext, encodePromoteContext } from "#etcd-api/peers/member-json.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import {
   type ClusterHealth,
@@ -14,8 +16,6 @@ import {
 } from "#etcd-core/cluster/reconfig-check.ts";
 import { CHECK_REJECTIONS, type CheckRejection } from "#etcd-core/cluster/rejection.ts";
 import { createAddedMember } from "#etcd-core/members/founding.ts";
-import type { Member } from "#etcd-core/members/member.ts";
-import { encodeMemberContext, encodePromoteContext } from "#etcd-core/members/member-json.ts";
 import { unreachable } from "#lib/assert.ts";
 import { NO_BYTES, type NodeId } from "#raft/message.ts";
 import type { Status } from "#raft/status.ts";

@@ -1,6 +1,6 @@
 /** A live, read-only view of a replica. The interfaces of both client APIs build on it. */
 
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import type { ApiMemberStatus } from "../api/api-member-status.ts";
 import type { Replica } from "../replica/replica.ts";

@@ -1,10 +1,10 @@
 /** Assembles the services that run on the engine, and the interfaces through which clients and peers reach them. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Logger } from "pino";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { AlarmRequest_AlarmAction, AlarmType } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { VERSION } from "#lib/version.ts";
 import type { ConnectTls } from "#net/client/dial.ts";
 import { ConnectionPool } from "#net/client/http-request.ts";

@@ -1,8 +1,8 @@
 /** Implements `V2Node`: etcd's v2 statistics, and the checks that only v2 requests need. */
 
+import type { Member } from "#etcd-api/peers/member.ts";
 import { AlarmType } from "#etcd-api/proto/gen/rpc_pb.ts";
 import type { Request } from "#etcd-api/proto/request.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { Event } from "#etcd-core/state/v2store/event.ts";
 import type { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
 import type { V2Error } from "#etcd-core/state/v2store/v2-error.ts";

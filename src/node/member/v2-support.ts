@@ -3,10 +3,10 @@
  * start. Source: etcd `server/etcdserver/apply_v2.go@release-3.6`.
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
 import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { crashesOnV2 } from "#etcd-core/cluster/presented-version.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { MemberVersions } from "../replica/member-versions.ts";
 import type { FetchVersions } from "./fetch-versions.ts";

@@ -5,7 +5,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Logger } from "pino";
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import type { ConnectTls } from "#net/client/dial.ts";
 import type { Message } from "#raft/message.ts";
 import type { DatabaseFormat } from "./snapshot-format.ts";

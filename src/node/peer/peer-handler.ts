@@ -1,16 +1,17 @@
 /** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { renderMembers } from "#etcd-api/peers/member-json.ts";
+import { NODE_HEADER } from "#etcd-api/peers/peer-requests.ts";
 import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import { ETCD_VERSION, isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { getStorageVersion } from "#etcd-core/cluster/presented-version.ts";
-import { renderMembers } from "#etcd-core/members/member-json.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { failRequest } from "#net/server/fail-request.ts";
-import { NODE_HEADER, PROMOTE_REJECTIONS } from "./cluster-http.ts";
+import { PROMOTE_REJECTIONS } from "./cluster-http.ts";
 import { HASH_KV_PATH, handleHashKv } from "./hash-http.ts";
 import {
   allowMethod,

@@ -2,9 +2,10 @@
  * The peer path that members read for their status pages. etcd does not serve it, so we only show an etcd member's
  * version.
  */
+
+import { getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
-import { getVersion } from "./cluster-http.ts";
 import type { PeerReport } from "./interfaces.ts";
 
 export const STATUS_PATH = "/quorate/status";

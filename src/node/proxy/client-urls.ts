@@ -3,7 +3,7 @@
  * usually the proxy itself.
  */
 
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
 

@@ -1,7 +1,7 @@
 /** The order and availability of the members' client URLs. Source: etcd `server/proxy/httpproxy/director.go`. */
 
 import type { Logger } from "pino";
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import { type DialTarget, parseDialTarget } from "#net/client/dial-target.ts";

@@ -4,6 +4,13 @@
  */
 
 import type { Logger } from "pino";
+import {
+  type Cluster,
+  findMismatch,
+  listPeerUrls,
+  listVoters,
+  type PeerAnswer,
+} from "#etcd-api/peers/choose-cluster.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { Problem } from "#lib/errors.ts";
@@ -11,7 +18,6 @@ import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { DialTarget } from "#net/client/dial-target.ts";
 import { adviseOnRefusal, CHECK_MEMBERS, type ClusterSource } from "../bootstrap/cluster-source.ts";
-import { type Cluster, findMismatch, listPeerUrls, listVoters, type PeerAnswer } from "./choose-cluster.ts";
 import { isOwnUrl, lacksClientUrl } from "./client-urls.ts";
 import type { ClusterFile, KnownCluster } from "./cluster-file.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";

@@ -1,14 +1,6 @@
 /** Asks peer URLs which cluster they belong to, for a proxy and for doctor. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { toProblem } from "#lib/errors.ts";
-import { parseUrl } from "#lib/flags/go-url.ts";
-import { joinHostPort } from "#lib/host-port.ts";
-import { isMajority } from "#lib/quorum.ts";
-import { lastingResolver } from "#lib/resolver.ts";
-import { type MemberRequestOptions, PeerUnreachableError } from "#net/client/http-client.ts";
-import type { ClusterSource } from "../bootstrap/cluster-source.ts";
-import { getMembers } from "../peer/cluster-http.ts";
 import {
   type Choice,
   chooseCluster,
@@ -16,7 +8,15 @@ import {
   listPeerUrls,
   type PeerAnswer,
   type Survey,
-} from "./choose-cluster.ts";
+} from "#etcd-api/peers/choose-cluster.ts";
+import { getMembers } from "#etcd-api/peers/peer-requests.ts";
+import { toProblem } from "#lib/errors.ts";
+import { parseUrl } from "#lib/flags/go-url.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import { isMajority } from "#lib/quorum.ts";
+import { lastingResolver } from "#lib/resolver.ts";
+import { type MemberRequestOptions, PeerUnreachableError } from "#net/client/http-client.ts";
+import type { ClusterSource } from "../bootstrap/cluster-source.ts";
 import type { KnownCluster } from "./cluster-file.ts";
 
 /** A name server that does not answer must not keep the proxy from asking its saved peers again. */

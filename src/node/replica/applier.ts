@@ -3,6 +3,7 @@
  * its client. Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal, applyConfChange).
  */
 
+import { renderAttributes } from "#etcd-api/peers/member-json.ts";
 import { decodePayload, type EntryPayload } from "#etcd-api/proto/payload.ts";
 import { EMPTY_REQUEST, type Request } from "#etcd-api/proto/request.ts";
 import {
@@ -17,7 +18,6 @@ import type { ChangeOutcome } from "#etcd-core/cluster/raft-cluster.ts";
 import { CHANGE_REJECTIONS } from "#etcd-core/cluster/rejection.ts";
 import { attributesKey, VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
 import { isBelowCluster } from "#etcd-core/cluster/version.ts";
-import { renderAttributes } from "#etcd-core/members/member-json.ts";
 import type { MembershipCommand } from "#etcd-core/state/command.ts";
 import { applyRequest } from "#etcd-core/state/v2store/apply.ts";
 import type { Event } from "#etcd-core/state/v2store/event.ts";

@@ -3,9 +3,9 @@
  * and the clients.
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
 import type { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { V3Response } from "#etcd-api/proto/v3-requests.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { Event } from "#etcd-core/state/v2store/event.ts";
 import type { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import type { Entry, HardState, Message, NodeId, Snapshot } from "#raft/message.ts";

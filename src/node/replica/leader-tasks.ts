@@ -4,10 +4,10 @@
  * `server/lease/lessor.go` (runLoop).
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
 import { EMPTY_REQUEST } from "#etcd-api/proto/request.ts";
 import { VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
 import { decideVersion } from "#etcd-core/cluster/version.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { ROOT_NAME } from "#etcd-core/state/auth/caller.ts";
 import { mayHaveOldMembers } from "#etcd-core/state/old-members.ts";
 import type { NodeId } from "#raft/message.ts";

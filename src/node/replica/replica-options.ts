@@ -1,7 +1,7 @@
 /** A replica's settings and initial state. Pure. */
 
+import type { Attributes, Member } from "#etcd-api/peers/member.ts";
 import type { VersionRange } from "#etcd-core/cluster/presented-version.ts";
-import type { Attributes, Member } from "#etcd-core/members/member.ts";
 import type { Nanoseconds } from "#etcd-core/state/v2store/tree-store.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import type { Entry, HardState, NodeId, Snapshot } from "#raft/message.ts";

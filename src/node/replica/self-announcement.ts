@@ -3,10 +3,10 @@
  * locally, the member has caught up and can serve clients. Pure. Source: etcd `server/etcdserver/server.go` (publish).
  */
 
+import { renderAttributes } from "#etcd-api/peers/member-json.ts";
 import { isVersionAtLeast, MIN_CLUSTER_VERSION } from "#etcd-api/proto/etcd-version.ts";
 import { EMPTY_REQUEST } from "#etcd-api/proto/request.ts";
 import { attributesKey } from "#etcd-core/cluster/store-keys.ts";
-import { renderAttributes } from "#etcd-core/members/member-json.ts";
 import { canBeProposed } from "#etcd-core/state/old-members.ts";
 import type { ProposalQueue } from "./proposal-queue.ts";
 import type { ReplicaContext } from "./replica-context.ts";

@@ -3,7 +3,7 @@
  * (parseProposeCtxErr), `errors.go`.
  */
 
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import type { RequestOutcome } from "./effects.ts";

@@ -5,10 +5,10 @@ import { createServer } from "node:http";
 import { createServer as createGrpcServer, type ServerHttp2Stream } from "node:http2";
 import { createServer as createTcpServer, type Socket } from "node:net";
 import { create } from "@bufbuild/protobuf";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 
 export class FakeMember {

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { openOperatorAccess, readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { LeaderCluster } from "#agent/membership/remove-members.ts";
+import { getMembers } from "#etcd-api/peers/peer-requests.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import { getMembers } from "#node/peer/cluster-http.ts";
 import { etcdctl, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";

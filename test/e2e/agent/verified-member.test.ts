@@ -6,11 +6,12 @@ import { openClusterAccess, readEtcdctlCredentials } from "#agent/member/cluster
 import { PeerProbe } from "#agent/member/peer-probe.ts";
 import { EtcdCluster } from "#agent/membership/etcd-cluster.ts";
 import { Replacement } from "#agent/membership/replacement.ts";
+import type { Cluster as RemoteCluster } from "#etcd-api/peers/choose-cluster.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
+import { getMembers } from "#etcd-api/peers/peer-requests.ts";
 import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { getMembers, type RemoteCluster } from "#node/peer/cluster-http.ts";
 import { type EtcdBinaries, etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";

@@ -1,8 +1,8 @@
 /** Our peer transport and Raft core, without a node around them, as the third member of a cluster of real etcds. */
 import { rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { getMembers, getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import { getMembers, getVersion } from "#node/peer/cluster-http.ts";
 import { MessageType } from "#raft/message.ts";
 import { type EtcdBinaries } from "#test/support/lab/binaries.ts";
 import {

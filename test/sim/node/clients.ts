@@ -1,9 +1,9 @@
 /** The v2 workload: reads, writes, swaps, other tree operations, membership changes and leadership transfers. */
 
+import type { Member } from "#etcd-api/peers/member.ts";
+import { encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { EMPTY_REQUEST, type Request } from "#etcd-api/proto/request.ts";
 import { createAddedMember } from "#etcd-core/members/founding.ts";
-import type { Member } from "#etcd-core/members/member.ts";
-import { encodeMemberContext } from "#etcd-core/members/member-json.ts";
 import type { Event } from "#etcd-core/state/v2store/event.ts";
 import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { unreachable } from "#lib/assert.ts";

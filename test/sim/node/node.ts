@@ -3,8 +3,8 @@
  * `src/node/member/write-queue.ts`. Each step takes time, and the node can crash between any two steps.
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
 import { buildFoundingEntries } from "#etcd-core/members/founding.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { must } from "#lib/assert.ts";
 import type { DiskWrite, Effect, RequestOutcome, TicketOutcome } from "#node/replica/effects.ts";

@@ -1,7 +1,7 @@
 /** Checks that members at the same index have equal trees, histories, memberships, leases and permissions. */
 
+import { renderMembers } from "#etcd-api/peers/member-json.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import { renderMembers } from "#etcd-core/members/member-json.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { Replica } from "#node/replica/replica.ts";

@@ -4,8 +4,8 @@
  */
 
 import { join } from "node:path";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { must } from "#lib/assert.ts";
 import { type Message, MessageType, type NodeId } from "#raft/message.ts";

@@ -3,10 +3,10 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EMPTY_LOG, type LogPosition } from "#agent/rules/lineage.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
+import { decodeContext } from "#etcd-api/peers/member-json.ts";
 import { hasBboltData } from "#etcd-core/bbolt/reader.ts";
 import { type DataPaths, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
-import type { Member } from "#etcd-core/members/member.ts";
-import { decodeContext } from "#etcd-core/members/member-json.ts";
 import { readFileConsistentIndex } from "#etcd-core/storage/consistent-index.ts";
 import { findNewestGeneration, getGenerationPath } from "#etcd-core/storage/generations.ts";
 import { toPaddedHex } from "#lib/bytes/padded-hex.ts";

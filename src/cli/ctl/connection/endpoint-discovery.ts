@@ -10,10 +10,10 @@ import { readMemberValue } from "#discovery-api/client/registration/initial-clus
 import { isSigned } from "#discovery-api/client/signed/join-url.ts";
 import { readV2 } from "#discovery-api/client/v2/requests.ts";
 import { resolveClientUrls } from "#etcd-api/client/resolve-client-urls.ts";
+import { getMembers } from "#etcd-api/peers/peer-requests.ts";
 import { getErrorMessage, hasCode } from "#lib/errors.ts";
 import { getNameServerAdvice } from "#lib/resolver.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
-import { getMembers } from "#node/peer/cluster-http.ts";
 import { CtlError, ExitCode, formatCtlError } from "../exit.ts";
 import type { GlobalValues } from "../global-flags.ts";
 

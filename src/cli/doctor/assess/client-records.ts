@@ -2,7 +2,7 @@
  * Compares the client SRV records with the client URLs that the members advertise. Members do not register those URLs,
  * so a token's records only follow from its settings, and the cluster itself works even if they are wrong. Pure.
  */
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { type Finding, warning } from "../finding.ts";
 import { classifyReach, getUrlHost } from "../hosts.ts";

@@ -2,8 +2,8 @@
 
 import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/members.ts";
 import { REPORTED_URLS_MAX } from "#discovery-api/signed/messages.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { plural } from "#lib/plural.ts";
 import { error, type Finding, warning } from "../finding.ts";
 

@@ -3,8 +3,8 @@
  * notices a difference until a new member exits with "member count is unequal".
  */
 import { formatMemberLabel } from "#agent/rules/members.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { withHexId } from "#etcd-api/proto/member-id.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
 import { type Finding, warning } from "../finding.ts";

@@ -2,13 +2,14 @@
 
 import type { ServerProbe } from "#cli/support/server-probe.ts";
 import { excerpt } from "#discovery-api/client/http/excerpt.ts";
+import { type Cluster } from "#etcd-api/peers/choose-cluster.ts";
+import { getMembers, getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
 import { ConnectionPool } from "#net/client/http-request.ts";
 import type { ProbeResult } from "#net/client/probe-connection.ts";
 import { describeTlsError } from "#net/pki/tls-error.ts";
-import { getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
 import { getTextAt } from "../files/yaml-values.ts";
 
 export interface PeerAddress {
@@ -25,7 +26,7 @@ export interface PeerFacts extends PeerAddress {
   readonly reason: string;
 }
 
-export interface PeerInfo extends RemoteCluster {
+export interface PeerInfo extends Cluster {
   /** The peer's etcd version, such as `3.5.16`. */
   readonly version: string;
   /** The shortest of `PROBES` round trips. */

@@ -1,5 +1,6 @@
 /** Runs the checks that the node makes at its first start. None of them registers or writes anything. */
 
+import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
 import { computeClusterId, computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
@@ -8,7 +9,6 @@ import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, parseStaticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { matchMembers } from "#node/bootstrap/join-existing.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
-import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { error, type Finding } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
 import { parseListedMembers } from "../hosts.ts";
@@ -53,7 +53,7 @@ export function tryFirstStart(config: NodeConfig, isProxy: boolean): Promise<rea
 }
 
 /** Compares a member that has no data with the running cluster that it would join. */
-export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promise<readonly Finding[]> {
+export async function tryJoin(config: NodeConfig, running: Cluster): Promise<readonly Finding[]> {
   const { name, initialCluster, initialClusterToken, initialClusterState } = config;
   const urls = usesDiscovery(config)
     ? config.advertisePeerUrls

@@ -1,8 +1,8 @@
 /** The status page: each member's role, lag and version, and alarms and load as this member sees them. */
 
 import { html } from "hono/html";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
 import { getQuorum } from "#lib/quorum.ts";

@@ -1,7 +1,7 @@
 /** `/v2/members`. Source: etcd `server/etcdserver/api/v2http/client.go` membersHandler, `httptypes/member.go`. */
 
 import type { Logger } from "pino";
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";

@@ -3,8 +3,8 @@
  * with a result or an `ApiError`.
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
 import type { Request } from "#etcd-api/proto/request.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { Event } from "#etcd-core/state/v2store/event.ts";
 import type { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
 import type { V2Error } from "#etcd-core/state/v2store/v2-error.ts";

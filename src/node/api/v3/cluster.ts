@@ -1,10 +1,10 @@
 /** `etcdserverpb.Cluster`. Source: etcd `server/etcdserver/api/v3rpc/member.go`, `client/pkg/types/urls.go`. */
 
 import { create } from "@bufbuild/protobuf";
+import { type Member as ClusterMember } from "#etcd-api/peers/member.ts";
 import { Cluster, type Member, MemberSchema, type ResponseHeader } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerCall } from "#etcd-api/server/service.ts";
-import { type Member as ClusterMember } from "#etcd-core/members/member.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
 import { getAuthToken } from "./authenticator.ts";

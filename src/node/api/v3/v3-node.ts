@@ -3,8 +3,8 @@
  * ends with a result or an error. The API itself handles client deadlines and disconnects.
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#etcd-api/proto/v3-requests.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
 import type { WatchHub } from "#etcd-core/state/mvcc/watch-hub.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";

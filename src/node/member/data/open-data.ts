@@ -1,6 +1,7 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 
 import type { Logger } from "pino";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { buildStandaloneLog } from "#etcd-core/cluster/force-new-cluster.ts";
 import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
@@ -9,7 +10,6 @@ import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
 import { type DataPaths, getDataPaths, makeDataFolder } from "#etcd-core/data-dir/data-paths.ts";
 import { removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
 import { buildFoundingEntries } from "#etcd-core/members/founding.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { SnapshotFolder, type SnapshotMetrics } from "#etcd-core/snap/snapshot-folder.ts";
 import type { V3Machine, V3Options } from "#etcd-core/state/v3-machine.ts";
 import type { WalOptions } from "#etcd-core/wal/file-wal.ts";

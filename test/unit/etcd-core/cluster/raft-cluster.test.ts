@@ -1,13 +1,9 @@
 import { describe, expect, test } from "vitest";
+import type { Member } from "#etcd-api/peers/member.ts";
+import { encodeMemberContext, encodePromoteContext, renderAttributes } from "#etcd-api/peers/member-json.ts";
 import { RaftCluster } from "#etcd-core/cluster/raft-cluster.ts";
 import { CHANGE_REJECTIONS } from "#etcd-core/cluster/rejection.ts";
 import { attributesKey, parseAttributesKey, parseHexId, VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
-import type { Member } from "#etcd-core/members/member.ts";
-import {
-  encodeMemberContext,
-  encodePromoteContext,
-  renderAttributes,
-} from "#etcd-core/members/member-json.ts";
 import { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";

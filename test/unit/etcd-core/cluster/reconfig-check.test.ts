@@ -1,12 +1,12 @@
 /** The rules of `--strict-reconfig-check`, as in `mayAddMember` and the related functions of etcd 3.4 and 3.5. */
 import { describe, expect, test } from "vitest";
+import type { Member } from "#etcd-api/peers/member.ts";
 import {
   type ClusterHealth,
   checkAdd,
   checkPromote,
   checkRemove,
 } from "#etcd-core/cluster/reconfig-check.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 
 /**
  * Parses a list of members such as `1 2 3- 4? 5l`. The suffix `-` means not connected, `~` connected for exactly 5 s,

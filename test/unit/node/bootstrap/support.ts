@@ -1,7 +1,7 @@
 /** Fakes for DNS and for the peers that a bootstrap queries. */
 
 import type { Logger } from "pino";
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { NameResolver, ServiceRecord } from "#lib/resolver.ts";
 import type { ClusterClient } from "#node/bootstrap/cluster-client.ts";

@@ -1,6 +1,6 @@
 /** Comparisons of keyspaces, with members whose responses each test sets. */
 import { expect, test } from "vitest";
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { CorruptionCheck } from "#node/member/corruption-check.ts";

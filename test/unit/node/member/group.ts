@@ -2,9 +2,9 @@
  * Replicas in one process. The test controls message delivery, write completion and time, and can inspect all effects.
  */
 
+import type { Member } from "#etcd-api/peers/member.ts";
 import { EMPTY_REQUEST, type Request } from "#etcd-api/proto/request.ts";
 import { buildFoundingEntries, foundCluster } from "#etcd-core/members/founding.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { must } from "#lib/assert.ts";
 import type { DiskWrite, Effect, RequestOutcome, TicketOutcome } from "#node/replica/effects.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseMembers } from "#etcd-core/members/member-json.ts";
+import { parseMembers } from "#etcd-api/peers/member-json.ts";
 import { V2Support } from "#node/member/v2-support.ts";
 
 test("v2 proposals are rejected while any member runs etcd 3.6 or later", async () => {

@@ -4,6 +4,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
+import { encodeMemberContext, encodePromoteContext } from "#etcd-api/peers/member-json.ts";
 import {
   DeleteRangeRequestSchema,
   PutRequestSchema,
@@ -13,7 +14,6 @@ import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { V3Kind, V3RequestInits, V3Requests } from "#etcd-api/proto/v3-requests.ts";
 import { readMembers } from "#etcd-core/cluster/member-buckets.ts";
 import { createAddedMember } from "#etcd-core/members/founding.ts";
-import { encodeMemberContext, encodePromoteContext } from "#etcd-core/members/member-json.ts";
 import type { Backend } from "#etcd-core/storage/backend.ts";
 import { readConsistentIndex } from "#etcd-core/storage/consistent-index.ts";
 import { must } from "#lib/assert.ts";

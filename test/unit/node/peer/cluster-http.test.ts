@@ -1,7 +1,8 @@
 import { createServer, type RequestListener } from "node:http";
 import { expect, test } from "vitest";
+import { getMembers, getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { CHANGE_REJECTIONS, CHECK_REJECTIONS } from "#etcd-core/cluster/rejection.ts";
-import { getDowngradeEnabled, getMembers, getVersion, promoteMember } from "#node/peer/cluster-http.ts";
+import { getDowngradeEnabled, promoteMember } from "#node/peer/cluster-http.ts";
 import { listen } from "./support/serve.ts";
 
 const OPTIONS = { tls: undefined, timeoutMs: 10_000 };

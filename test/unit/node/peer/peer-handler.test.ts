@@ -1,6 +1,6 @@
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { PeerHandlerOptions, PromoteResult } from "#node/peer/interfaces.ts";
 import { createPeerHandler } from "#node/peer/peer-handler.ts";

@@ -1,23 +1,24 @@
 /** How a proxy keeps track of its cluster over time. The peers are fake, and so is the clock. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { type Cluster } from "#etcd-api/peers/choose-cluster.ts";
+import { getMembers } from "#etcd-api/peers/peer-requests.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { DialTarget } from "#net/client/dial-target.ts";
 import type { ClusterSource } from "#node/bootstrap/cluster-source.ts";
-import { getMembers, type RemoteCluster } from "#node/peer/cluster-http.ts";
 import { ClusterFile, type KnownCluster } from "#node/proxy/cluster-file.ts";
 import { Endpoints } from "#node/proxy/endpoints.ts";
 import { HealthChecks } from "#node/proxy/health.ts";
 import { OwnCluster } from "#node/proxy/own-cluster.ts";
 import { Peers } from "#node/proxy/peers.ts";
 
-vi.mock("#node/peer/cluster-http.ts", () => ({ getMembers: vi.fn<typeof getMembers>() }));
+vi.mock("#etcd-api/peers/peer-requests.ts", () => ({ getMembers: vi.fn<typeof getMembers>() }));
 
 const toPeerUrl = (host: number): string => `http://10.0.0.${host}:2380`;
 const toClientUrl = (host: number): string => `http://10.0.0.${host}:2379`;
 
 /** The answer of each peer URL. A URL that is missing here refuses the connection. */
-const network = new Map<string, () => Promise<RemoteCluster>>();
+const network = new Map<string, () => Promise<Cluster>>();
 
 /** The client URLs whose health check fails at once, and those where it runs into its timeout. */
 const unhealthy = new Set<string>();

@@ -1,7 +1,7 @@
 /** Entries whose effect depends on the cluster version, and must not depend on one member's flags. */
 import { expect, test } from "vitest";
+import { encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { createAddedMember } from "#etcd-core/members/founding.ts";
-import { encodeMemberContext } from "#etcd-core/members/member-json.ts";
 import { copyBackend } from "#test/support/v3-state.ts";
 import { Group } from "../member/group.ts";
 

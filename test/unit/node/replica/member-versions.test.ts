@@ -1,11 +1,11 @@
 /** Replicas that follow the versions of their neighbours. A pinned replica stands in for an etcd. */
 import { expect, test } from "vitest";
+import { encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { decodePayload } from "#etcd-api/proto/payload.ts";
 import { choosePresentedVersion, getVersionRange } from "#etcd-core/cluster/presented-version.ts";
 import type { ReplicatedState } from "#etcd-core/cluster/replicated-state.ts";
 import { decideVersion } from "#etcd-core/cluster/version.ts";
 import { createAddedMember } from "#etcd-core/members/founding.ts";
-import { encodeMemberContext } from "#etcd-core/members/member-json.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { MemberVersions } from "#node/replica/member-versions.ts";
 import type { ReplicaSettings } from "#node/replica/replica-options.ts";

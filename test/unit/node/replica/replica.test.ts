@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { createAddedMember } from "#etcd-core/members/founding.ts";
-import { encodeMemberContext } from "#etcd-core/members/member-json.ts";
 import type { Event } from "#etcd-core/state/v2store/event.ts";
 import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { must } from "#lib/assert.ts";

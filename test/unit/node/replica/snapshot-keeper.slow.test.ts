@@ -1,7 +1,7 @@
 /** Snapshots of a whole replica: when they are taken, how the log is compacted, and how members catch up. */
 import { expect, onTestFinished, test, vi } from "vitest";
+import { encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { createAddedMember } from "#etcd-core/members/founding.ts";
-import { encodeMemberContext } from "#etcd-core/members/member-json.ts";
 import { ReplicaLog } from "#node/replica/replica-log.ts";
 import { MessageType } from "#raft/message.ts";
 import { EMPTY, Group, type Node, put } from "#test/unit/node/member/group.ts";

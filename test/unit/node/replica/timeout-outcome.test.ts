@@ -1,6 +1,6 @@
 /** etcd `server/etcdserver/server.go`, parseProposeCtxErr: the message of a timeout. */
 import { expect, test } from "vitest";
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { buildTimeoutOutcome, type TimeoutContext } from "#node/replica/timeout-outcome.ts";
 
 const member = (id: bigint): Member => ({ id, peerUrls: [], isLearner: false, name: "", clientUrls: [] });

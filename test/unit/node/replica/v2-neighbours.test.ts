@@ -1,8 +1,8 @@
 /** A cluster with v2 clients gets a member that has no v2 API. */
 import { expect, test } from "vitest";
+import { encodeMemberContext } from "#etcd-api/peers/member-json.ts";
 import { getVersionRange } from "#etcd-core/cluster/presented-version.ts";
 import { createAddedMember } from "#etcd-core/members/founding.ts";
-import { encodeMemberContext } from "#etcd-core/members/member-json.ts";
 import { SILENT } from "#test/unit/raft/support/silent-logger.ts";
 import { EMPTY, Group, put } from "../member/group.ts";
 

@@ -2,9 +2,9 @@ import { readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "n
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readData } from "#agent/member/data/read-data.ts";
+import { encodeMemberContext, encodePromoteContext } from "#etcd-api/peers/member-json.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
-import { encodeMemberContext, encodePromoteContext } from "#etcd-core/members/member-json.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";

@@ -1,8 +1,8 @@
 /** A minimal member: the Raft core, a log in memory, and the transport on a port of 127.0.0.1. */
 import { once } from "node:events";
 import { createServer } from "node:http";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { buildFoundingEntries, type FoundedCluster, foundCluster } from "#etcd-core/members/founding.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { PeerSink } from "#node/peer/interfaces.ts";

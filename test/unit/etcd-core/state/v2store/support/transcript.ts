@@ -8,10 +8,10 @@
  * - `stats`: the store's statistics, without the read counters, because etcd's own permission checks count as reads.
  */
 
+import { encodeMemberContext, renderAttributes } from "#etcd-api/peers/member-json.ts";
 import { EMPTY_REQUEST, type Request, type RequestMethod } from "#etcd-api/proto/request.ts";
 import { RaftCluster } from "#etcd-core/cluster/raft-cluster.ts";
 import { attributesKey, VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
-import { encodeMemberContext, renderAttributes } from "#etcd-core/members/member-json.ts";
 import { applyRequest } from "#etcd-core/state/v2store/apply.ts";
 import { isCreated } from "#etcd-core/state/v2store/event.ts";
 import { renderError, renderEvent } from "#etcd-core/state/v2store/render.ts";

@@ -1,10 +1,10 @@
 /** A fake single-member cluster in memory. It applies each proposal in the next turn of the event loop. */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { InternalRaftRequestSchema } from "#etcd-api/proto/gen/raft_internal_pb.ts";
 import { RPC_ERRORS, type RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#etcd-api/proto/v3-requests.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import type { AuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
 import { hashPassword } from "#etcd-core/state/auth/bcrypt.ts";
 import { type AuthCaller, NOBODY } from "#etcd-core/state/auth/caller.ts";

@@ -6,7 +6,6 @@
 import * as v from "valibot";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
-import { compareIds } from "#raft/conf.ts";
 import type { Attributes, Member } from "./member.ts";
 
 const ID_MAX = 0xffff_ffff_ffff_ffffn;
@@ -57,7 +56,7 @@ export function renderMembers(members: readonly Member[]): string {
 
 /** The order in which members are listed everywhere. */
 export function compareMembers(a: Member, b: Member): number {
-  return compareIds(a.id, b.id);
+  return Number(a.id - b.id);
 }
 
 function renderMember(member: Member): string {

@@ -1,13 +1,13 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Member } from "#etcd-core/members/member.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import {
   decodeContext,
   encodeMemberContext,
   encodePromoteContext,
   parseMembers,
   renderMembers,
-} from "#etcd-core/members/member-json.ts";
+} from "#etcd-api/peers/member-json.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { webUrl } from "#test/support/web-url.ts";
 

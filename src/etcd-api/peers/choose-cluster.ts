@@ -3,9 +3,9 @@
  * because a machine that is reinstalled may start a cluster of its own there. So a proxy remembers its cluster's ID. Pure.
  */
 
-import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
-import type { Member } from "#etcd-core/members/member.ts";
 import { isMajority } from "#lib/quorum.ts";
+import { computeClusterId, formatId } from "../proto/member-id.ts";
+import type { Member } from "./member.ts";
 
 /** A cluster as one of its members describes it. */
 export interface Cluster {
@@ -78,11 +78,14 @@ export function findMismatch(own: Cluster, answer: PeerAnswer, clientUrl: string
   // Another program may have taken over a client port that the member has given up.
   if (!members.some(({ clientUrls }) => clientUrls.includes(clientUrl)))
     return `${answer.url} does not list the client URL ${clientUrl}`;
+  return sharesMajority(own, answer.cluster) ? undefined : `${answer.url} runs without the other members`;
+}
+
+/** Whether a member's list has most of the cluster's voters. After `--force-new-cluster`, it has the same ID, but not them. */
+export function sharesMajority(own: Cluster, { members }: Cluster): boolean {
   const voters = listVoters(own);
   const shared = voters.filter(({ id }) => members.some((member) => member.id === id));
-  return isMajority(shared.length, voters.length)
-    ? undefined
-    : `${answer.url} runs without the other members`;
+  return isMajority(shared.length, voters.length);
 }
 
 /** Whether two members report the same cluster with the same members. */
@@ -99,7 +102,7 @@ export function listPeerUrls({ members }: Cluster): readonly string[] {
   return members.flatMap(({ peerUrls }) => peerUrls).toSorted();
 }
 
-type RunningPeer = Extract<PeerAnswer, { cluster: Cluster }>;
+export type RunningPeer = Extract<PeerAnswer, { cluster: Cluster }>;
 type ToAddress = (url: string) => string;
 
 /**
@@ -107,13 +110,13 @@ type ToAddress = (url: string) => string;
  * it founds an empty cluster with the same ID. Following it would make the proxy forget the real members. A real cluster
  * loses one voter at a time, so it passes through two on its way from three to one.
  */
-function hasStartedOver(view: Cluster, votersBefore: number): boolean {
+export function hasStartedOver(view: Cluster, votersBefore: number): boolean {
   const voterIds = listVoters(view).map(({ id }) => id);
   return votersBefore >= 3 && voterIds.length === 1 && computeClusterId(voterIds) === view.clusterId;
 }
 
 /** A wiped founder that restarts with its old flags reports the old cluster ID, but its member list has no client URLs. */
-function isRunning(answer: PeerAnswer): answer is RunningPeer {
+export function isRunning(answer: PeerAnswer): answer is RunningPeer {
   const members = answer.cluster?.members ?? [];
   return members.some(({ peerUrls, clientUrls }) => peerUrls.length > 0 && clientUrls.length > 0);
 }

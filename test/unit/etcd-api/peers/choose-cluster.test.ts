@@ -1,7 +1,6 @@
 /** Which cluster a proxy chooses, from what its peers answer. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { computeClusterId } from "#etcd-api/proto/member-id.ts";
 import {
   type Cluster,
   chooseCluster,
@@ -9,7 +8,8 @@ import {
   listPeerUrls,
   type PeerAnswer,
   type Survey,
-} from "#node/proxy/choose-cluster.ts";
+} from "#etcd-api/peers/choose-cluster.ts";
+import { computeClusterId } from "#etcd-api/proto/member-id.ts";
 
 /** Every letter is a machine. In upper case it is the machine's host name, and in lower case its address. */
 const ADDRESSES = new Map("ABCDEF".split("").map((name) => [name, name.toLowerCase()]));
