@@ -15,6 +15,7 @@ import type { ServerTls } from "#net/pki/tls.ts";
 import { Access } from "./access/access.ts";
 import { ClientAddresses } from "./access/client-address.ts";
 import { OpenPolls, RateLimit, RequestSlots } from "./access/client-limits.ts";
+import { FollowPolicy } from "./access/follow-policy.ts";
 import { PublicUrls } from "./access/public-url.ts";
 import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import { MEMORY_BYTES_MIN } from "./config/memory-plan.ts";
@@ -30,6 +31,7 @@ import { createDnsMetrics, DnsServer } from "./dns/server.ts";
 import { buildZones, type ZoneOptions } from "./dns/zone.ts";
 import { formatZoneFile } from "./dns/zone-file.ts";
 import { buildFirstCommand } from "./first-command.ts";
+import { Follower } from "./follow/follower.ts";
 import { createApp } from "./http/app.ts";
 import type { ConsoleOptions, HttpServices } from "./http/context.ts";
 import { createRedirectApp } from "./http/redirect-app.ts";
@@ -60,7 +62,8 @@ interface StartOptions extends ConsoleOptions {
 }
 
 /** The parts that exist before the first port is opened. */
-interface Core extends Pick<ProtocolServices, "options" | "access" | "discovery" | "metrics" | "logger"> {
+interface Core
+  extends Pick<ProtocolServices, "options" | "access" | "discovery" | "metrics" | "logger" | "follower"> {
   readonly tls: ServerTls | undefined;
   readonly certificate: ManagedCertificate | undefined;
   readonly budget: MemoryBudget;
@@ -99,6 +102,16 @@ export async function startServing(
     });
     closers.push(() => discovery.close());
     discovery.activity.include(() => keyEvents.counts);
+    const follower =
+      options.follow &&
+      new Follower({
+        discovery,
+        registry: store.registry,
+        policy: new FollowPolicy(options.follow),
+        logger: logger.child({ caller: "discovery/follow" }),
+      });
+    closers.push(() => follower?.close());
+    discovery.observed.start();
     const backups = await store.serveBackups?.();
     if (backups !== undefined) closers.push(() => backups.close());
 
@@ -119,7 +132,7 @@ export async function startServing(
       discovery.storage.countRejection(ip, "memory-limit");
     };
     const tls = fileTls ?? certificate;
-    const core: Core = { options, tls, certificate, access, discovery, metrics, budget, logger };
+    const core: Core = { options, tls, certificate, access, discovery, follower, metrics, budget, logger };
     const guard = ownsProcess ? startGuard(core) : undefined;
     closers.push(() => guard?.close());
 
@@ -183,11 +196,11 @@ async function openCertificate(
 }
 
 /** Returns the settings that the zones' records depend on. */
-function getZoneSettings(options: ServeOptions): ZoneOptions & { readonly clientPort: number } {
+function getZoneSettings(options: ServeOptions): ZoneOptions & { readonly clientPort: number | undefined } {
   return {
     zones: options.dnsZones,
     allowedDomains: options.dnsAllowedDomains,
-    clientPort: options.dnsClientPort,
+    clientPort: options.clientPort,
     nameServers: options.dnsNameServers,
     nameServerAddresses: options.dnsNameServerAddresses,
     caaRecords: listCaaRecords(options),

@@ -182,6 +182,44 @@ const COMMON_FIELDS = {
   checked_at: describeOptional(TIME, "time at which a member last checked the cluster"),
 };
 
+export const OBSERVED_STATE = defineChoice(["healthy", "degraded", "silent", "superseded", "unobserved"]);
+
+export const STATUS_OBSERVED_MEMBER = defineObject<status.StatusObservedMember>({
+  id: describeOptional(TEXT, "etcd's member ID in hex; absent until a DNS token has seen the member"),
+  name: describe(TEXT, "the member's name; untrusted like its URLs, so escape it before you display it"),
+  peer_urls: describe(v.array(TEXT), "URLs for other members"),
+  client_urls: describe(
+    v.array(TEXT),
+    "the URLs that it advertises to clients; empty until it has been seen to run",
+  ),
+  role: describe(defineChoice(["member", "learner"]), "a learner does not vote, and gets no client record"),
+  condition: describe(
+    defineChoice(["answers", "down", "stranger", "unstarted", "absent", "unknown"]),
+    "how it is. `stranger` means that another cluster answers at its address, and `absent` that a DNS token lists it although its cluster does not",
+  ),
+  version: describeOptional(TEXT, "its version of etcd"),
+});
+
+export const STATUS_OBSERVED = defineObject<status.StatusObserved>({
+  state: describe(
+    OBSERVED_STATE,
+    "how the cluster is. It is `degraded` if a member is down or a stranger, `silent` if no majority answers any more, and `superseded` if another token has founded a cluster in its place",
+  ),
+  source: describeOptional(
+    defineChoice(["service", "sync"]),
+    "who has seen it; `sync` is `quorate token sync`",
+  ),
+  seen_at: describeOptional(
+    TIME,
+    "time at which a majority last answered. While one does, this can be an hour behind",
+  ),
+  problem: describeOptional(TEXT, "why the cluster is `unobserved`, and what to do"),
+  members: describe(
+    v.array(STATUS_OBSERVED_MEMBER),
+    "the members that were last seen, or else those of the token",
+  ),
+});
+
 const STATUS_FIELDS = {
   ...COMMON_FIELDS,
   settings: describeOptional(
@@ -199,10 +237,14 @@ const STATUS_FIELDS = {
     TEXT,
     "value for etcd's --discovery-srv. It is absent if the token has no name in the DNS",
   ),
-  client_port: describe(INTEGER, "port in the client SRV records. The start commands use it too"),
+  client_port: describe(INTEGER, "port in the first client SRV record, or else in the start commands"),
   client_scheme: describeOptional(
     defineChoice(["http", "https"]),
     "scheme of the client SRV records. It is absent until a member or the parameter `client-scheme` has decided it",
+  ),
+  client_endpoints: describeOptional(
+    v.array(TEXT),
+    "the URLs that the client SRV records lead to, with the members' own hosts",
   ),
   client_url: describeOptional(
     TEXT,
@@ -216,8 +258,9 @@ const STATUS_FIELDS = {
   lifetime: describe(TEXT, "until when the token and its DNS names last, and who needs them, in words"),
   cluster_id: describeOptional(
     TEXT,
-    "etcd's cluster ID in hex, if known. It is known once the cluster has reported or all its founders have registered",
+    "etcd's cluster ID in hex, if known. It is known once the cluster has been seen or has reported, or all its founders have registered",
   ),
+  observed: describeOptional(STATUS_OBSERVED, "the running cluster of a complete open token or a DNS token"),
   problems: describeOptional(
     v.array(TEXT),
     "why the cluster is not healthy, the worst first. It is absent whenever `health` is",

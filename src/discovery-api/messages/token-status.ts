@@ -69,6 +69,29 @@ export interface StatusSigned {
   readonly reported_at?: TimeText | undefined;
 }
 
+export type ObservedState = "healthy" | "degraded" | "silent" | "superseded" | "unobserved";
+export type ObservedCondition = "answers" | "down" | "stranger" | "unstarted" | "absent" | "unknown";
+
+export interface StatusObservedMember {
+  readonly id?: string | undefined;
+  /** Untrusted, so escape it before you display it. The same goes for the URLs. */
+  readonly name: string;
+  readonly peer_urls: readonly string[];
+  readonly client_urls: readonly string[];
+  readonly role: "member" | "learner";
+  readonly condition: ObservedCondition;
+  readonly version?: string | undefined;
+}
+
+/** What the service has seen of the cluster of an open token or a DNS token. */
+export interface StatusObserved {
+  readonly state: ObservedState;
+  readonly source?: "service" | "sync" | undefined;
+  readonly seen_at?: TimeText | undefined;
+  readonly problem?: string | undefined;
+  readonly members: readonly StatusObservedMember[];
+}
+
 /** The response to an edit of a DNS token. */
 export interface MemberChange {
   readonly change: "added" | "moved" | "unchanged" | "removed";
@@ -118,11 +141,13 @@ export interface TokenStatus {
   readonly domain?: string | undefined;
   readonly client_port: number;
   readonly client_scheme?: "http" | "https" | undefined;
+  readonly client_endpoints?: readonly string[] | undefined;
   readonly client_url?: string | undefined;
   readonly client_url_problem?: string | undefined;
   readonly permanent: boolean;
   readonly lifetime: string;
   readonly cluster_id?: string | undefined;
+  readonly observed?: StatusObserved | undefined;
   readonly problems?: readonly string[] | undefined;
   readonly last_backup_at?: TimeText | undefined;
   readonly announcements?: readonly StatusAnnouncement[] | undefined;

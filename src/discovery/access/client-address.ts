@@ -13,6 +13,7 @@ import { isLoopbackAddress } from "../rules/peer-url.ts";
 /** The most X-Forwarded-For entries examined, counting from the right. */
 const PROXY_CHAIN_MAX = 32;
 const PROXY_HEADER = /^(?:x-forwarded-|forwarded$|x-real-ip$|via$)/;
+const PROXY_METADATA = ["x-forwarded-for", "forwarded", "x-real-ip", "via"] as const;
 const LOOPBACK = "127.0.0.1";
 
 /** The parts of hono's context that tell where a request came from. Without a socket, as in tests, it has no `env`. */
@@ -68,9 +69,34 @@ export class ClientAddresses {
   /** Whether the request came over loopback, with no sign of a proxy that could have relayed it from outside. */
   isLocal(c: HttpOrigin): boolean {
     const incoming = c.env?.incoming;
-    if (incoming === undefined || Object.keys(incoming.headers).some((name) => PROXY_HEADER.test(name)))
-      return false;
+    if (incoming === undefined || hasProxyHeaders(incoming)) return false;
     return isLoopbackAddress(this.getDirectAddress(incoming.socket) ?? "");
+  }
+
+  /** Returns true if the request has forwarding headers that `getAddress` does not follow, so its client is unknown. */
+  isRelayed(c: Pick<HttpOrigin, "env">): true | undefined {
+    const incoming = c.env?.incoming;
+    if (incoming === undefined) return undefined;
+    const address = normalise(incoming.socket.remoteAddress ?? "");
+    return hasProxyHeaders(incoming)
+      ? this.#isUntraced(address, String(incoming.headers["x-forwarded-for"] ?? ""))
+      : undefined;
+  }
+
+  /** Like `isRelayed`, for a gRPC call. */
+  isCallRelayed(call: Pick<ServerCall, "remoteAddress" | "metadataAll">): true | undefined {
+    if (PROXY_METADATA.every((name) => call.metadataAll(name).length === 0)) return undefined;
+    return this.#isUntraced(
+      normalise(stripPort(call.remoteAddress)),
+      call.metadataAll("x-forwarded-for").join(","),
+    );
+  }
+
+  #isUntraced(address: string, forwardedFor: string): true | undefined {
+    if (!this.#isTrusted(address)) return true;
+    // If the chain goes on beyond the last hop that we trust, that hop is a proxy too.
+    const first = normalise(stripPort(getFirstValue(forwardedFor) ?? ""));
+    return first !== this.#findClientBehindProxy(address, forwardedFor) || undefined;
   }
 
   /** Returns the host and scheme that the outermost proxy saw, if the request came through a trusted proxy. */
@@ -100,6 +126,10 @@ export class ClientAddresses {
   }
 }
 
+function hasProxyHeaders({ headers }: IncomingMessage): boolean {
+  return Object.keys(headers).some((name) => PROXY_HEADER.test(name));
+}
+
 /**
  * Whether the client runs on this machine. A connection to one of the machine's own addresses has that same address as
  * its source.
@@ -115,7 +145,7 @@ const OWN_ADDRESSES_MS = 5000;
  * A gRPC call does not expose its local address, so its remote address is compared with the addresses of all network
  * interfaces.
  */
-const getOwnAddresses = cacheResult(OWN_ADDRESSES_MS, () => {
+export const getOwnAddresses = cacheResult(OWN_ADDRESSES_MS, () => {
   const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
   return new Set(interfaces.map(({ address }) => normalise(address)));
 });

@@ -25,6 +25,7 @@ export function buildPublicDefaults(host: string): Readonly<Record<string, strin
     "dns-caa": "none",
     "private-metrics": "true",
     "allow-custom-tokens": "false",
+    follow: "off",
     "max-size": "9",
     "max-permanent-tokens": "50",
     "token-ttl": "24h",

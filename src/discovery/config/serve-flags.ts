@@ -4,7 +4,6 @@ import { isIP } from "node:net";
 import { join } from "node:path";
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
-import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import {
   boolean,
   choice,
@@ -20,15 +19,23 @@ import {
 import { checkNoArguments, type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { parseHostPort } from "#lib/flags/parse-host-port.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
-import { decodeZone } from "#lib/ipv6-zone.ts";
 import { LOG_LEVELS } from "#lib/log/log-entry.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
-import { parseNetwork } from "#lib/networks.ts";
-import { ZonedUrl } from "#net/client/zoned-url.ts";
-import { normalizeDnsName } from "../rules/domain-name.ts";
 import { LIFETIME_MS_MAX } from "../rules/lifetime.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { BINDING_FLAGS, parseAccountBinding } from "./account-binding.ts";
+import {
+  type HttpAddress,
+  parseAddress,
+  parseDirectory,
+  parseDomain,
+  parseEmail,
+  parseFollowedNetwork,
+  parseHttpAddress,
+  parseNetworkText,
+  parsePublicUrl,
+  parseSecondary,
+} from "./flag-values.ts";
 import { planMemory } from "./memory-plan.ts";
 import { ADMIN_KEY_FILE, buildPublicDefaults } from "./public-defaults.ts";
 import { readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
@@ -37,10 +44,6 @@ const HOUR_MS = 3_600_000;
 
 /** The registry's file name inside `--data-dir`. */
 export const REGISTRY_FILE = "registry.db";
-
-export interface HttpAddress extends HostPort {
-  readonly scheme: "http" | "https";
-}
 
 /** Only tests have a reason to set these flags, so `--help` does not list them. */
 const HIDDEN_FLAGS = {
@@ -177,6 +180,12 @@ export const SERVE_FLAGS = {
     ),
     "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },
+  Following: {
+    follow: list(
+      "networks in which the service asks running clusters for their members, so that the client records follow them; private stands for the private and loopback networks, and off for none",
+      { fallback: ["private"], placeholder: "CIDR", each: parseFollowedNetwork },
+    ),
+  },
   Store: STORE_FLAGS,
   DNS: {
     "listen-dns": list("addresses to serve DNS on, over UDP and TCP; an empty value disables DNS", {
@@ -199,7 +208,7 @@ export const SERVE_FLAGS = {
       { fallback: ["any"], placeholder: "DOMAIN", each: parseDomain },
     ),
     "dns-client-port": integer(
-      "client port in SRV records and start commands, unless a token sets one",
+      "client port in start commands, and in the SRV records of a token that neither sets nor has seen one",
       2379,
       1,
       65_535,
@@ -302,6 +311,10 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     clusterTtlMs: values.clusterTtl === 0 ? undefined : values.clusterTtl,
     gcIntervalMs: values.gcInterval,
     allowCustomTokens: values.allowCustomTokens,
+    /** Undefined for `--follow off`. */
+    follow: values.follow.includes("off")
+      ? undefined
+      : { networks: values.follow, isLocalOnly: !given.has("follow") && isLocalService(values) },
     listenDns: values.listenDns,
     /**
      * Whether to skip a DNS address that cannot be bound. This is true if `--public` chose the addresses, because the
@@ -313,6 +326,8 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     dnsAllowedDomains: values.dnsAllowDomain,
     dnsCaa: values.dnsCaa,
     dnsClientPort: values.dnsClientPort,
+    /** The same, but only if the operator has set it. It then counts as a convention that tokens may guess. */
+    clientPort: given.has("dns-client-port") ? values.dnsClientPort : undefined,
     dnsRateLimit: values.dnsRateLimit,
     dnsNameServers: values.dnsNameServer,
     dnsNameServerAddresses: given.has("dns-name-server-address")
@@ -341,6 +356,10 @@ function listOwnAddress({
   const isSpecific =
     ipaddr.isValid(host) && !["unspecified", "linkLocal"].includes(ipaddr.parse(host).range());
   return isSpecific && others.length === 0 && publicHost === "" && store === "sqlite" ? [host] : [];
+}
+
+function isLocalService({ listenHttp, trustProxy }: FlagValues<MergedGroups<typeof SERVE_FLAGS>>): boolean {
+  return trustProxy.length === 0 && listenHttp.every(({ host }) => isLoopbackHost(host));
 }
 
 /** Whether other machines can connect to the address without TLS. */
@@ -384,6 +403,10 @@ function checkFlags(
   if (options.listenHttp.length === 0) throw new UsageError("--listen-http needs at least one address");
   checkNoDuplicates("--listen-http", options.listenHttp);
   checkNoDuplicates("--listen-dns", options.listenDns);
+  if (options.follow.length === 0 || (options.follow.includes("off") && options.follow.length > 1))
+    throw new UsageError("--follow needs either networks or off", {
+      advice: "write it as in --follow private,198.51.100.0/24, or as --follow off",
+    });
   if (options.dataDir === "") throw new UsageError("--data-dir must not be empty");
   const https = options.listenHttp.find(({ scheme }) => scheme === "https");
   if (usesAcme && !options.listenHttp.some(isExposed)) {
@@ -429,65 +452,4 @@ function checkNoDuplicates(flag: string, addresses: readonly HostPort[]): void {
     if (seen.has(address)) throw new UsageError(`${flag} lists ${address} twice`, { advice: "remove one" });
     seen.add(address);
   }
-}
-
-// ---- value parsers
-
-function parseHttpAddress(given: string): HttpAddress {
-  const match = /^(https?):\/\/(.+?)\/?$/i.exec(given);
-  if (match === null) throw new Error("expected http://HOST:PORT or https://HOST:PORT");
-  const { host, port } = parseHostPort(decodeZone(match[2] ?? ""));
-  return { scheme: match[1]?.toLowerCase() === "https" ? "https" : "http", host, port };
-}
-
-/** The port defaults to 53. The host must be an IP address, because it also authorises zone transfers. */
-function parseSecondary(given: string): HostPort {
-  if (isIP(given) !== 0) return { host: given, port: 53 };
-  const { host, port } = parseHostPort(/:\d+$/.test(given) ? given : `${given}:53`);
-  if (isIP(host) === 0 || port === 0) throw new Error("expected ADDRESS or ADDRESS:PORT");
-  return { host, port };
-}
-
-function parseAddress(given: string): string {
-  if (isIP(given) === 0) throw new Error("expected an IP address");
-  return given;
-}
-
-function parseNetworkText(given: string): string {
-  parseNetwork(given);
-  return given;
-}
-
-function parseDomain(given: string): string {
-  const domain = normalizeDnsName(given);
-  if (domain === undefined || isIP(domain) !== 0) {
-    throw new Error(adviseAsciiDomain(given) ?? "expected a domain name such as discovery.example.com");
-  }
-  return domain;
-}
-
-/** The characters are limited to those that need no escaping in a `mailto:` URL or in HTML. */
-function parseEmail(given: string): string {
-  if (given !== "" && !/^[\w.+-]{1,64}@[a-z\d-]+(?:\.[a-z\d-]+)+$/i.test(given))
-    throw new Error("expected an email address such as ops@example.com");
-  return given;
-}
-
-function parseDirectory(given: string): string {
-  const url = URL.canParse(given) ? new URL(given) : undefined;
-  if (url?.protocol !== "https:" || url.username !== "" || url.password !== "")
-    throw new Error("expected a URL such as https://ca.example.com/directory");
-  return url.href;
-}
-
-/** Returns the canonical URL: lower-case host, no default port and no trailing slash. */
-function parsePublicUrl(given: string): string {
-  if (given === "") return "";
-  const url = ZonedUrl.canParse(given) ? new ZonedUrl(given) : undefined;
-  const isBase =
-    url !== undefined && ["http:", "https:"].includes(url.protocol) && url.search === "" && url.hash === "";
-  if (!isBase || url.username !== "" || url.password !== "") {
-    throw new Error("expected a URL such as https://discovery.example.com");
-  }
-  return `${url.addZone(url.origin)}${url.pathname.replaceAll(/\/{2,}/g, "/").replace(/\/$/, "")}`;
 }

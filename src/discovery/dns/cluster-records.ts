@@ -5,13 +5,13 @@
  * etcd 3.5 numbers each list from 0 and mistakes two machines for one. Pure.
  */
 
-import ipaddr from "ipaddr.js";
 import { DNS_TOKEN_TTL_SECONDS, EXPIRING_TXT } from "#discovery-api/messages/protocol.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { findServerScheme, listClientTargets } from "../rules/client-targets.ts";
 import type { Scheme } from "../rules/cluster.ts";
 import type { ClientName, PublishedCluster, RRset, Srv } from "../rules/dns-records.ts";
-import { CLIENT_LABEL, HOST_LABELS_MAX, isHostLabel } from "../rules/domain-name.ts";
-import { isLocalOnly, parseKnownUrls } from "../rules/peer-url.ts";
+import { CLIENT_LABEL, isHostLabel } from "../rules/domain-name.ts";
+import { type Endpoint, parseEndpoints } from "../rules/endpoint.ts";
 import { buildAddressSets, FORMING_TTL_SECONDS, isName, STABLE_TTL_SECONDS } from "./zone.ts";
 
 /** Where and how a cluster is published. */
@@ -22,8 +22,8 @@ export interface Site {
   readonly labels: "id" | "name";
   /** Lower-case names that the zone reserves. */
   readonly taken: ReadonlySet<string>;
-  /** The default for clusters that were created without a client port. */
-  readonly clientPort: number;
+  /** `--dns-client-port`, if it is set. */
+  readonly clientPort: number | undefined;
 }
 
 /** Service names of etcd's clients and peers (etcd `client/pkg/srv/srv.go`). */
@@ -34,26 +34,24 @@ const SUFFIX: Readonly<Record<Scheme, string>> = { http: "", https: "-ssl" };
 
 /** All members get an equal share. The weight is not 0, because HAProxy would then send them nothing. */
 const WEIGHT = 1;
-/** A client that only knows `client.DOMAIN` has no other way to learn of a change, so that name is never cached for long. */
-const CLIENT_NAME_TTL_SECONDS = 30;
+/** A client has no other way to learn that a member has gone, so what it reads is never cached for long. */
+const CLIENT_TTL_SECONDS = 30;
 
-/** Splits a peer URL. `new URL` would change the case of the host, and peers compare URLs as text. */
-const PEER_URL = /^(https?):\/\/(?:\[([^\]]+)\]|([^[\]/:?#@]+)):(\d{1,5})\/?$/i;
-
-interface Endpoint {
-  readonly scheme: Scheme;
-  readonly port: number;
-  readonly host: string;
-  readonly isAddress: boolean;
-}
-
-/** A member, and what the records say about it. */
-interface PublishedMember {
+/** A member that the token lists. Nothing that the service observes has any effect on it. */
+interface Server {
   readonly member: ReportedMember;
   /** The name of its peer addresses. */
   readonly hostName: string;
-  readonly servers: readonly Endpoint[];
-  readonly clients: readonly Endpoint[];
+  readonly peers: readonly Endpoint[];
+}
+
+/** A member as clients get it. */
+interface Client {
+  /** The name of its client addresses. */
+  readonly hostName: string;
+  /** False if that is a server's name, which has the same addresses. */
+  readonly hasOwnName: boolean;
+  readonly endpoints: readonly Endpoint[];
   readonly isHealthy: boolean;
 }
 
@@ -98,71 +96,73 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
       ],
     ],
   };
-  const published = listPublishedMembers(cluster, site);
-  if (published.length === 0) return [summary];
+  const servers = listServers(cluster, site);
+  if (servers.length === 0) return [summary];
 
+  const clients = listClients(cluster, servers, site);
+  // A signed token's records only change with a report.
+  const clientTtl = cluster.kind === "signed" ? ttl : Math.min(ttl, CLIENT_TTL_SECONDS);
   const services: Services = new Map(SERVICES.map((service) => [service, new Map()]));
   // Unhealthy members are given to clients only if no healthy member is left, because the report may be outdated.
   const fallback: Services = new Map(SERVICES.map((service) => [service, new Map()]));
   const addresses: RRset[] = [];
-  for (const { member, hostName, servers, clients, isHealthy } of published) {
-    const own = listAddresses(servers);
-    const forClients = listAddresses(clients);
-    const clientHostName = own.join() === forClients.join() ? hostName : formatClientHostName(member, site);
-    addSrv(services, "_etcd-server", servers, hostName);
-    addSrv(isHealthy ? services : fallback, "_etcd-client", clients, clientHostName);
-    if (isName(hostName)) addresses.push(...buildAddressSets(hostName, ttl, own));
-    if (clientHostName !== hostName && isName(clientHostName))
-      addresses.push(...buildAddressSets(clientHostName, ttl, forClients));
+  for (const { hostName, peers } of servers) {
+    addSrv(services, "_etcd-server", peers, hostName);
+    if (isName(hostName)) addresses.push(...buildAddressSets(hostName, ttl, listAddresses(peers)));
+  }
+  for (const { hostName, hasOwnName, endpoints, isHealthy } of clients) {
+    addSrv(isHealthy ? services : fallback, "_etcd-client", endpoints, hostName);
+    if (hasOwnName && isName(hostName))
+      addresses.push(...buildAddressSets(hostName, clientTtl, listAddresses(endpoints)));
   }
   const srv = listSrvNames(site.origin, cluster.settings.srvName).flatMap(([name, sources]): RRset[] => {
     const set = [services, fallback]
       .flatMap((all) => sources.map((service) => all.get(service)))
       .find((each) => each?.size !== 0);
-    return set !== undefined && isName(name) ? [{ name, type: "SRV", ttl, data: [...set.values()] }] : [];
+    if (set === undefined || !isName(name)) return [];
+    return [
+      { name, type: "SRV", ttl: name.startsWith("_etcd-server") ? ttl : clientTtl, data: [...set.values()] },
+    ];
   });
-  const shared = chooseClientName(published, site);
+  const shared = chooseClientName(servers, clients, site);
   if (shared.problem === undefined)
-    addresses.push(
-      ...buildAddressSets(shared.name, Math.min(ttl, CLIENT_NAME_TTL_SECONDS), shared.addresses),
-    );
+    addresses.push(...buildAddressSets(shared.name, Math.min(ttl, CLIENT_TTL_SECONDS), shared.addresses));
   return [summary, ...srv, ...addresses];
 }
 
 /** Returns what `client.DOMAIN` stands for at a site, or why it is not published. */
 export function findClientName(cluster: PublishedCluster, site: Site): ClientName {
-  return chooseClientName(listPublishedMembers(cluster, site), site);
+  const servers = listServers(cluster, site);
+  return chooseClientName(servers, listClients(cluster, servers, site), site);
 }
 
 /** Returns no member if none has a peer URL that DNS can express. */
-function listPublishedMembers(cluster: PublishedCluster, site: Site): readonly PublishedMember[] {
-  const { members, settings } = cluster;
-  const peers = new Map(members.map((member) => [member, parseEndpoints(member.peerUrls)]));
-  const firstEndpoints = [...peers.values()].flatMap((all) => all.slice(0, 1));
-  const scheme = firstEndpoints[0]?.scheme;
+function listServers(cluster: PublishedCluster, site: Site): readonly Server[] {
+  const scheme = findServerScheme(cluster);
   if (scheme === undefined) return [];
+  const labels = chooseLabels(cluster.members, site);
+  return cluster.members.map((member) => ({
+    member,
+    hostName: `${labels.get(member) ?? member.id}.${site.origin}`,
+    peers: parseEndpoints(member.peerUrls).filter((peer) => peer.scheme === scheme),
+  }));
+}
 
-  const labels = chooseLabels(members, peers, site);
+/** A member that has other addresses than its server's name gets a name of its own, so that the server's never changes. */
+function listClients(cluster: PublishedCluster, servers: readonly Server[], site: Site): readonly Client[] {
+  const byMember = new Map(servers.map((server) => [server.member, server]));
+  const used = new Set(servers.map(({ hostName }) => hostName.toLowerCase()));
   const unhealthy = new Set(cluster.unhealthyIds);
-  const byHost = Map.groupBy(firstEndpoints, ({ host }) => host);
-  const sharedHosts = new Set(
-    [...byHost].filter(([, sharing]) => usePortBelow(sharing)).map(([host]) => host),
-  );
-  const toClientEndpoint = (peer: Endpoint): Endpoint => ({
-    ...peer,
-    scheme: settings.clientScheme ?? peer.scheme,
-    port: settings.clientPort ?? (sharedHosts.has(peer.host) ? peer.port - 1 : site.clientPort),
-  });
-  return Array.from(peers, ([member, all]) => {
-    const servers = all.filter((peer) => peer.scheme === scheme);
-    const isJoining = cluster.hasReported && (member.isLearner || member.name === "");
-    return {
-      member,
-      hostName: `${labels.get(member) ?? member.id}.${site.origin}`,
-      servers,
-      clients: isJoining ? [] : listClientEndpoints(member, servers.map(toClientEndpoint)),
-      isHealthy: !unhealthy.has(member.id),
-    };
+  return listClientTargets(cluster, site.clientPort).flatMap(({ id, listed, endpoints }) => {
+    const server = listed && byMember.get(listed);
+    const isHealthy = !unhealthy.has(id);
+    if (server !== undefined && listAddresses(server.peers).join() === listAddresses(endpoints).join())
+      return { hostName: server.hostName, hasOwnName: false, endpoints, isHealthy };
+    const names = [...(server === undefined ? [`${id}.${site.origin}`] : []), formatClientHostName(id, site)];
+    const hostName = names.find((name) => !used.has(name));
+    if (hostName === undefined) return [];
+    used.add(hostName);
+    return { hostName, hasOwnName: true, endpoints, isHealthy };
   });
 }
 
@@ -171,14 +171,18 @@ function listPublishedMembers(cluster: PublishedCluster, site: Site): readonly P
  * all members must share them. The name is below the domain, because addresses at the domain itself would let a nested
  * domain capture a member's name.
  */
-function chooseClientName(members: readonly PublishedMember[], { origin, taken }: Site): ClientName {
+function chooseClientName(
+  servers: readonly Server[],
+  clients: readonly Client[],
+  { origin, taken }: Site,
+): ClientName {
   const name = `${CLIENT_LABEL}.${origin}`;
-  const endpoints = members.flatMap(({ clients }) => clients);
+  const endpoints = clients.flatMap((client) => client.endpoints);
   const [first] = endpoints;
   if (first === undefined) return { problem: "no member is published yet" };
   if (!isName(name) || taken.has(name))
     return { problem: `${name} is too long, or belongs to a name server or zone` };
-  if (members.some(({ hostName }) => hostName.toLowerCase() === name))
+  if (servers.some(({ hostName }) => hostName.toLowerCase() === name))
     return { problem: `${name} is the host name of a member` };
   const named = endpoints.find(({ isAddress }) => !isAddress);
   if (named !== undefined)
@@ -186,7 +190,7 @@ function chooseClientName(members: readonly PublishedMember[], { origin, taken }
   const { scheme, port } = first;
   if (endpoints.some((each) => each.scheme !== scheme || each.port !== port))
     return { problem: "the members do not all have the same client port and scheme" };
-  const healthy = members.flatMap(({ clients, isHealthy }) => (isHealthy ? clients : []));
+  const healthy = clients.flatMap((client) => (client.isHealthy ? client.endpoints : []));
   const addresses = listAddresses(healthy.length > 0 ? healthy : endpoints);
   return { name, addresses, url: `${scheme}://${name}:${port}` };
 }
@@ -213,32 +217,8 @@ function addSrv(services: Services, service: string, peers: readonly Endpoint[],
   }
 }
 
-/**
- * Returns the endpoints at which a member serves clients. If it has no client URL that other machines can use, the
- * hosts of its peer URLs are used instead.
- * @param assumed The endpoints that follow from its peer URLs and the token's settings.
- */
-function listClientEndpoints(member: ReportedMember, assumed: readonly Endpoint[]): readonly Endpoint[] {
-  const urls = parseKnownUrls(member.clientUrls);
-  const reachable = parseEndpoints(urls.filter((url) => !isLocalOnly(url)).map(({ text }) => text));
-  if (reachable.length > 0) return reachable;
-  const [local] = urls;
-  return local === undefined
-    ? assumed
-    : assumed.map((each) => ({ ...each, scheme: local.scheme, port: local.port }));
-}
-
-/**
- * Whether a host has several members, and each leaves the port below its peer port free. They cannot all have the
- * default client port then, and by convention use that one, like etcd's 2379 and 2380. A token's page assumes the same.
- */
-function usePortBelow(peers: readonly Endpoint[]): boolean {
-  const ports = new Set(peers.map(({ port }) => port));
-  return peers.length > 1 && peers.every(({ port }) => port > 1 && !ports.has(port - 1));
-}
-
 /** The name for a member's client addresses, if they differ from its peer addresses. */
-function formatClientHostName({ id }: ReportedMember, { origin }: Site): string {
+function formatClientHostName(id: string, { origin }: Site): string {
   return `${id}-client.${origin}`;
 }
 
@@ -250,19 +230,16 @@ function listAddresses(peers: readonly Endpoint[]): string[] {
  * Selects the members whose names can label their address records. A name must be a valid host label. Ignoring case, it
  * must also differ from all IDs, reserved names, advertised hosts and earlier members' names.
  */
-function chooseLabels(
-  members: readonly ReportedMember[],
-  peers: ReadonlyMap<ReportedMember, readonly Endpoint[]>,
-  site: Site,
-): ReadonlyMap<ReportedMember, string> {
+function chooseLabels(members: readonly ReportedMember[], site: Site): ReadonlyMap<ReportedMember, string> {
   const labels = new Map<ReportedMember, string>();
   if (site.labels === "id") return labels;
   const used = new Set([
     ...site.taken,
-    ...members.flatMap((member) => [`${member.id}.${site.origin}`, formatClientHostName(member, site)]),
+    ...members.flatMap((member) => [`${member.id}.${site.origin}`, formatClientHostName(member.id, site)]),
   ]);
-  const clients = members.map((member) => parseEndpoints(member.clientUrls));
-  for (const peer of [...peers.values(), ...clients].flat())
+  for (const peer of members.flatMap(({ peerUrls, clientUrls }) =>
+    [peerUrls, clientUrls].flatMap(parseEndpoints),
+  ))
     if (!peer.isAddress) used.add(peer.host.toLowerCase());
   for (const member of members) {
     const name = `${member.name}.${site.origin}`.toLowerCase();
@@ -271,24 +248,4 @@ function chooseLabels(
     labels.set(member, member.name);
   }
   return labels;
-}
-
-/** Parses the URLs, and skips those that DNS cannot express. */
-function parseEndpoints(urls: readonly string[]): readonly Endpoint[] {
-  return urls.flatMap((url): Endpoint[] => {
-    const [, scheme, v6, host = "", port] = PEER_URL.exec(url) ?? [];
-    if (scheme === undefined) return [];
-    const rest = { scheme: scheme.toLowerCase() === "https" ? "https" : "http", port: Number(port) } as const;
-    if (rest.port < 1 || rest.port > 65_535) return [];
-    if (v6 !== undefined) {
-      // An address with a zone (`fe80::1%eth0`) means nothing on another machine.
-      if (v6.includes("%") || !ipaddr.IPv6.isValid(v6)) return [];
-      return [{ ...rest, host: ipaddr.process(v6).toString(), isAddress: true }];
-    }
-    // Test the pattern first, because ipaddr.js builds an error with a stack trace for a host name, which is slow.
-    if (/^[\d.]+$/.test(host) && ipaddr.IPv4.isValidFourPartDecimal(host))
-      return [{ ...rest, host, isAddress: true }];
-    const name = host.replace(/\.$/, "");
-    return name.split(".").length <= HOST_LABELS_MAX ? [{ ...rest, host: name, isAddress: false }] : [];
-  });
 }

@@ -25,6 +25,7 @@ import {
 import { Listener, type ListenerLimits, type ListenerOptions } from "#net/server/listener.ts";
 import { OpenConnections } from "#net/server/open-connections.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
+import { type HttpAddress } from "../config/flag-values.ts";
 import {
   COOKIE_BYTES_MAX,
   GRPC_REQUEST_BYTES_MAX,
@@ -32,7 +33,7 @@ import {
   HEADER_COUNT_MAX,
   STREAMS_PER_CONNECTION_MAX,
 } from "../config/limits.ts";
-import { type HttpAddress, isExposed } from "../config/serve-flags.ts";
+import { isExposed } from "../config/serve-flags.ts";
 import type { App } from "./context.ts";
 import { formatV2ErrorBody, JSON_TYPE, type V2RejectionName, v2Error } from "./responses.ts";
 

@@ -136,7 +136,7 @@ async function readZoneFile(
 ): Promise<Response> {
   c.set("errorFormat", "text");
   const { cluster } = await findLiveToken(c);
-  return plainText(formatZoneFile(cluster, domain, options.dnsClientPort));
+  return plainText(formatZoneFile(cluster, domain, options.clientPort));
 }
 
 export async function deleteToken(services: HttpServices, c: HttpContext): Promise<Response> {
@@ -181,7 +181,7 @@ export const REGISTER_PARAMETERS = v.object({
 });
 
 export async function putMember(
-  { discovery, metrics, urls }: HttpServices,
+  { clients, discovery, metrics, urls }: HttpServices,
   c: HttpContext,
   id: string,
 ): Promise<Response> {
@@ -201,6 +201,7 @@ export async function putMember(
     id,
     value,
     from: c.get("credentials").from,
+    isRelayed: clients.isRelayed(c),
     discoveryUrls: urls.listCandidates(c, tokenPath, getDiscoveryUrlQuery(c)),
     publicUrl: urls.publicUrl,
   };

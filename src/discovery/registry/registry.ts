@@ -4,6 +4,7 @@
  * reads and updates of its own token, and everything that lists tokens skips it.
  */
 
+import type { HeldLock } from "#etcd-api/client/keyspace.ts";
 import type { Token, TokenCluster, TokenMember, TokenRecord, Tombstone } from "../rules/cluster.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import type { ChangeListeners } from "./change-listeners.ts";
@@ -120,6 +121,8 @@ export interface Registry {
   hasExpired(now: number): Promise<boolean>;
   /** Runs `work`, unless another front end is doing so. */
   runHousekeeping(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void>;
+  /** Makes this front end the one that looks at clusters, unless another one is. */
+  tryLockFollowing(): Promise<Pick<HeldLock, "lost" | "release"> | undefined>;
   /** Returns the time last given to `saveTime`, or undefined for a new registry. */
   readSavedTime(): Promise<number | undefined>;
   /**

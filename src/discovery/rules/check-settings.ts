@@ -1,5 +1,7 @@
 /** Checks a token's settings. Key names have the same syntax as labels, because both appear unquoted in tables. Pure. */
+
 import { truncate } from "#lib/truncate.ts";
+import type { DnsCluster, OpenCluster } from "./cluster.ts";
 import { checkDomain, normalizeDomain } from "./domain-name.ts";
 import { rejectRequest } from "./rejection.ts";
 import type { Rules } from "./rule-inputs.ts";
@@ -20,6 +22,12 @@ export function checkSettings({ allowedDomains }: Rules, given: TokenSettings): 
     srvName: srvName ? checkSrvName(srvName) : undefined,
     label: checkLabel(label),
   };
+}
+
+/** Gives a token other settings. Turning `follow` off also discards what the service has seen. */
+export function withSettings<C extends OpenCluster | DnsCluster>(cluster: C, settings: TokenSettings): C {
+  const isTurnedOff = settings.follow === false && cluster.settings.follow !== false;
+  return { ...cluster, settings, observation: isTurnedOff ? undefined : cluster.observation };
 }
 
 /** Whether a request's `domain`, in any spelling, is the stored one. */

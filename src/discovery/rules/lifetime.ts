@@ -7,6 +7,7 @@ import { type FoundingCluster, getExpiry, isComplete, isPermanent, type TokenClu
 import { rejectRequest } from "./rejection.ts";
 import type { Rules } from "./rule-inputs.ts";
 
+const DAY_MS = 24 * 3_600_000;
 /** Ten years. A longer lifetime is assumed to be a mistake. */
 export const LIFETIME_MS_MAX = 87_600 * 3_600_000;
 
@@ -30,6 +31,17 @@ export function computeExpiryInUse(
   if (keepsExpiry(cluster)) return cluster.expiresAt;
   if (clusterTtlMs === undefined || isPermanent(cluster)) return undefined;
   return Math.max(cluster.expiresAt ?? 0, now + Math.round(clusterTtlMs));
+}
+
+/**
+ * Postpones the expiry of a complete token whose cluster is evidently in use. It returns the input object itself if that
+ * would gain less than a day, or less than half of a shorter lifetime, so that it rarely causes a write.
+ */
+export function postponeExpiry<C extends TokenCluster>(rules: Rules, cluster: C, now: number): C {
+  if (cluster.kind === "dns" || cluster.expiresAt === undefined || !isComplete(cluster)) return cluster;
+  const expiresAt = computeExpiryInUse(rules, cluster, now);
+  const gainMs = (expiresAt ?? Number.POSITIVE_INFINITY) - cluster.expiresAt;
+  return gainMs < Math.min(DAY_MS, (rules.clusterTtlMs ?? DAY_MS) / 2) ? cluster : { ...cluster, expiresAt };
 }
 
 /** A custom token expires even if it is complete, because a name such as `ci/nightly` must become free again. */

@@ -24,6 +24,8 @@ export interface ListEdit extends Pick<CreateRequest, "size"> {
 /** The client behind a request, as access.ts has identified it. */
 export interface Caller {
   readonly from: string;
+  /** Set if the request has forwarding headers that we do not trust. */
+  readonly isRelayed?: true | undefined;
   readonly keyName?: string | undefined;
   /**
    * Throws unless the client may change this cluster. It runs inside the decision, because a custom token can be
@@ -50,6 +52,7 @@ export interface RegisterRequest {
   readonly value: string;
   /** The client's normalised address. All clients on the service's own machine should appear as `127.0.0.1`. */
   readonly from: string;
+  readonly isRelayed?: Caller["isRelayed"];
   /** The connection of a v3 client, if a load balancer named it (v3/kv.ts). */
   readonly connection?: string | undefined;
   /** Discovery URLs that a v2 member may have been started with. Its ID shows which one it used. */
@@ -73,6 +76,8 @@ export interface TokenQuery {
    * cannot need attention, and most tokens are like that.
    */
   readonly skipsOrdinary?: boolean | undefined;
+  /** Allows the store to skip the tokens whose record, as JSON, lacks this text. */
+  readonly recordText?: string | undefined;
   readonly olderThanMs?: number | undefined;
   readonly newerThanMs?: number | undefined;
   /** A result of `parseSearch`. */

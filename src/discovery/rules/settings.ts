@@ -20,6 +20,10 @@ export const TOKEN_SETTINGS = v.object({
     "scheme of the client SRV records; by default that of the peer URLs",
   ),
   srvName: defineSetting(v.string(), "name that members and clients pass as --discovery-srv-name"),
+  follow: defineSetting(
+    v.boolean("expected true or false"),
+    "whether the service may look at the running cluster, so that the client records follow it; by default true",
+  ),
 });
 
 export type TokenSettings = Readonly<v.InferOutput<typeof TOKEN_SETTINGS>>;

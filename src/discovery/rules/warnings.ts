@@ -9,6 +9,8 @@ import { isComplete, listRegisteredVoters, type TokenCluster, type TokenMember }
 import { getWantedSize, hasReported, listCurrentVoters } from "./current-members.ts";
 import { isInOwnDomain } from "./dns-token.ts";
 import { getCustomLabel, isHostLabel, isWithin } from "./domain-name.ts";
+import { findFollowWarnings } from "./follow/follow-warnings.ts";
+import { isFollowable } from "./follow/known-members.ts";
 import { formatAuthority, isLocalOnly, type PeerUrl, parseKnownUrls } from "./peer-url.ts";
 import type { Rules } from "./rule-inputs.ts";
 import { listProtection } from "./signed/list-protection.ts";
@@ -36,6 +38,7 @@ function findWarnings(rules: Rules, cluster: TokenCluster): readonly string[] {
   const fault = getStoredReport(cluster)?.health?.healingFault;
   return [
     ...(fault === undefined ? [] : [`a new machine could not replace a member: ${fault}`]),
+    ...(isFollowable(cluster) ? findFollowWarnings(rules, cluster) : []),
     ...findSizeWarnings(getWantedSize(cluster)),
     ...findNameWarnings(cluster, voters),
     ...findSchemeWarnings(cluster, voters),

@@ -21,6 +21,7 @@ export interface DiscoveryOptions extends StorageOptions {
   readonly maxSize?: number;
   /** Domains that clusters may own, including subdomains. Default: none. */
   readonly allowedDomains?: readonly string[];
+  readonly clientPort?: Rules["clientPort"];
   readonly zones?: Rules["zones"];
   readonly reservedNames?: Rules["reservedNames"];
   /** How often to delete expired tokens. 0 disables it, and eviction too. Default: 5 minutes. */

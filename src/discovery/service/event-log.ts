@@ -13,6 +13,8 @@ import type { Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
 import { getWantedSize } from "../rules/current-members.ts";
 import type { EditedMember } from "../rules/dns-token.ts";
+import { getObservedCondition, getObservedState } from "../rules/follow/condition.ts";
+import { type Followed, isFollowable, listKnownMembers } from "../rules/follow/known-members.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { Caller } from "../rules/requests.ts";
 import type { TokenSettings } from "../rules/settings.ts";
@@ -23,6 +25,7 @@ export type TokenEvent =
   | "member registered"
   | "token complete"
   | "token extended"
+  | "cluster observed"
   | "cluster accepted"
   | "members reported"
   | "token resized"
@@ -156,6 +159,7 @@ export class EventLog {
     if (before === undefined)
       this.logCreation(after, caller && { from: caller.from, keyName: after.createdBy });
     if (plan !== undefined) this.logRegistration(plan);
+    if (isFollowable(before) && isFollowable(after)) this.#logObservation(before, after, caller);
     const last = before && getStoredReport(before);
     const report = getStoredReport(after);
     if (report === undefined) return;
@@ -166,6 +170,21 @@ export class EventLog {
     if (!hasSameMembers(members, last?.members ?? []))
       this.write("members reported", after, caller, { ...fields, ids: members.map(({ id }) => id) });
     if (size !== getWantedSize(before ?? after)) this.write("token resized", after, caller, { size });
+  }
+
+  #logObservation(before: Followed, after: Followed, caller: Caller | undefined): void {
+    if (after.observation === before.observation || after.observation === undefined) return;
+    const describe = (cluster: Followed): LogFields => ({
+      state: getObservedState(cluster, cluster.observation?.seenAt ?? 0),
+      "cluster-id": cluster.observation?.clusterId,
+      members: listKnownMembers(cluster).map(
+        (member) =>
+          `${redactTokens(truncate(member.name, 64), cluster)}: ${getObservedCondition(cluster.observation, member)}`,
+      ),
+    });
+    const fields = describe(after);
+    if (JSON.stringify(fields) !== JSON.stringify(describe(before)))
+      this.write("cluster observed", after, caller, fields);
   }
 
   keyRejected(caller: Caller, reason: string): void {

@@ -33,6 +33,8 @@ const READ_BYTES_MAX = 16 * 1024 * 1024;
 const KEPT_BYTES_MAX = 8 * 1024;
 
 export class LiveTokens {
+  /** Called when somebody reads a token's status, or one of its DNS names that is not cached. */
+  onInterest: (cluster: TokenCluster) => void = () => undefined;
   readonly #registry: Registry;
   readonly #rules: Rules;
   readonly #clock: ExpiryClock;
@@ -167,7 +169,9 @@ export class LiveTokens {
     freshness: Freshness = "watched",
   ): Promise<TokenCluster | undefined> {
     const found = token === undefined ? undefined : await this.find(token, freshness);
-    return found?.type === "live" ? found.cluster : undefined;
+    if (found?.type !== "live") return undefined;
+    if (freshness === "dns") this.onInterest(found.cluster);
+    return found.cluster;
   }
 }
 

@@ -158,6 +158,7 @@ export class RegistryKv {
       id,
       value,
       from,
+      isRelayed: clients.isCallRelayed(call),
       connection: parseConnectionName(call.metadata(CONNECTION_HEADER)),
       discoveryUrls: [],
     });

@@ -44,11 +44,14 @@ export interface HeadRejection {
 export const METADATA_NAMES = [
   "authorization",
   "client-api-version",
+  "forwarded",
   "grpcgateway-accept",
   "hasleader",
   "token",
+  "via",
   "x-forwarded-for",
   "x-quorate-connection",
+  "x-real-ip",
 ] as const;
 export type MetadataName = (typeof METADATA_NAMES)[number];
 

@@ -101,6 +101,7 @@ export class StalledStore {
       `--listen-http=${url}`,
       `--listen-dns=127.0.0.1:${await getFreePort()}`,
       "--trust-proxy=127.0.0.1",
+      "--follow=off",
       `--public-url=${this.url}`,
     ]);
     await program.waitForOutput(/ready to serve discovery requests/);

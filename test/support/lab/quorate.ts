@@ -146,6 +146,9 @@ export class Quorate {
     const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, ...getStoreFlags(data)];
     const { binary = QUORATE, flags = [], env = {}, place, tls } = this.#options;
     args.push(...flags);
+    // A service that is not just on loopback would ask made-up members in this machine's real network.
+    const isExposed = place === undefined && /--trust-proxy|--listen-http/.test(flags.join());
+    if (isExposed && binary === QUORATE && !flags.join().includes("--follow")) args.push("--follow=off");
     if (tls !== undefined) args.push("--cert-file", tls.cert, "--key-file", tls.key);
     return this.#lab.start("quorate", binary, args, { place, env });
   }

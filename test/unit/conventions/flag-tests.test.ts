@@ -18,6 +18,7 @@ const PROGRAMS = [
     flags: Object.values(ACCEPTED_FLAGS).flatMap((group) => Object.keys(group)),
     files: [
       "test/unit/discovery/server.test.ts",
+      "test/unit/discovery/follow/follower.test.ts",
       "test/unit/cli/commands/serve.slow.test.ts",
       "test/e2e/discovery/acme/public.test.ts",
       "test/e2e/discovery/registry/shared-registry.test.ts",

@@ -393,7 +393,7 @@ describe("?zone=", () => {
     });
     await put(`${url}/2`, "b=http://10.0.0.2:2380");
     expect((await send("GET", `${url}?zone=e.example.com`)).text).toContain(
-      "_etcd-client-ssl._tcp.e.example.com. 300 IN SRV 0 1 2379 b.e.example.com.",
+      "_etcd-client-ssl._tcp.e.example.com. 30 IN SRV 0 1 2379 b.e.example.com.",
     );
     expect(await discovery.tokens.findByDomain("e.example.com")).toBeUndefined();
   });

@@ -20,6 +20,7 @@ test.for(["--rate-limit", "--client-limit"])(
       "--listen-http=http://127.0.0.1:0",
       "--listen-dns=127.0.0.1:0",
       "--trust-proxy=127.0.0.1",
+      "--follow=off",
       `--data-dir=${folder}`,
       `--admin-key=${keyFile}`,
       `${limit}=1`,

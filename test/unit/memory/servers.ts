@@ -66,6 +66,7 @@ export async function startService(lab: Lab, options: ServiceOptions = {}): Prom
       : [`--cert-file=${certificate.certFile}`, `--key-file=${certificate.keyFile}`]),
     `--listen-dns=127.0.0.1:${otherPort}`,
     "--trust-proxy=127.0.0.1",
+    "--follow=off",
     "--rate-limit=0",
     "--client-limit=0",
     `--memory-limit=${memoryMib}`,

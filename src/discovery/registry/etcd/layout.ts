@@ -20,6 +20,8 @@ export class Layout {
   /** Ends with a slash. */
   readonly prefix: string;
   readonly activity: Required<KeySpan>;
+  /** Held by the front end that looks at clusters. */
+  readonly followLock: string;
   readonly lock: string;
   readonly meta: string;
   readonly probe: string;
@@ -35,6 +37,7 @@ export class Layout {
   constructor(prefix: string) {
     this.prefix = prefix;
     this.activity = prefixSpan(`${prefix}activity/`);
+    this.followLock = `${prefix}follow-lock`;
     this.lock = `${prefix}lock`;
     this.meta = `${prefix}meta`;
     this.probe = `${prefix}probe`;

@@ -410,6 +410,10 @@ export class SqliteRegistry implements Registry {
     return work(this);
   }
 
+  tryLockFollowing(): ReturnType<Registry["tryLockFollowing"]> {
+    return Promise.resolve({ lost: new AbortController().signal, release: () => Promise.resolve() });
+  }
+
   async hasExpired(now: number): Promise<boolean> {
     return (await this.listExpired(now, 1)).length > 0;
   }

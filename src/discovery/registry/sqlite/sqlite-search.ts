@@ -41,6 +41,7 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
     `${SELECT_RECORD} WHERE created_index ${beyond} :after AND created_index ${upTo} :end
        AND state = ifnull(:state, state) AND NOT (:skipsOrdinary AND is_ordinary) AND instr(search_text, :word)
        AND NOT EXISTS (SELECT 1 FROM json_each(:others) WHERE NOT instr(search_text, value))
+       AND (:recordText IS NULL OR instr(record, :recordText))
      ${order}`,
   );
   return (after, query) => {
@@ -49,7 +50,10 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
     const skipsOrdinary = query.skipsOrdinary || query.refused ? 1 : 0;
     const [word = "", ...others] = listWords(query);
     const filters = { state: query.state ?? null, skipsOrdinary, word, others: JSON.stringify(others) };
-    return { rows: candidates.iterate({ after, end, ...filters }), until };
+    return {
+      rows: candidates.iterate({ after, end, recordText: query.recordText ?? null, ...filters }),
+      until,
+    };
   };
 }
 

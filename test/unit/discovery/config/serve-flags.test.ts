@@ -35,6 +35,7 @@ test("without flags, every option has its default", () => {
     dnsAllowedDomains: [],
     dnsCaa: ["any"],
     dnsClientPort: 2379,
+    follow: { networks: ["private"], isLocalOnly: true },
     dnsRateLimit: 0,
     dnsNameServers: [],
     dnsNameServerAddresses: [],

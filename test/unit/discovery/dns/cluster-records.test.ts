@@ -119,11 +119,11 @@ describe("a cluster's records, for any registrations,", () => {
     );
   });
 
-  test("all have a short TTL until the token is complete, and a long one afterwards", () => {
+  test("all have a short TTL until the token is complete, and afterwards a long one unless clients read them", () => {
     fc.assert(
       fc.property(cluster, (given) => {
         for (const { name, ttl } of buildClusterRecords(toPublishedCluster(given), site)) {
-          const longTtl = name === "client.t.zone" ? 30 : 300;
+          const longTtl = /^(?:client\.|_etcd(?:-client|v3|\.))/.test(name) ? 30 : 300;
           expect(ttl).toBe(given.sealedIndex === undefined ? 2 : longTtl);
         }
       }),

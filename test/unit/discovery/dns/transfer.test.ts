@@ -352,7 +352,7 @@ test.each([
     reportWith("e".repeat(48), "http://[x:2379"),
     { "token-hash": expect.any(String) },
   ],
-  ["is not JSON", "{", { error: expect.stringContaining("from before quorate 0.7 (row 1)") }],
+  ["is not JSON", "{", { error: expect.stringContaining("from a newer version (row 1)") }],
 ])(
   "a token whose stored report %s is left out, and the others are transferred",
   async (_name, message, fields) => {

@@ -24,6 +24,7 @@ test("the status follows a token from empty to complete, and lists a proxy", asy
     warnings: [expect.stringContaining("an even size adds no fault tolerance")],
     refusals: [],
     client_port: 2379,
+    client_endpoints: [],
     created_at: "2026-01-02T03:04:05.000Z",
     expires_at: "2026-01-02T04:04:05.000Z",
     permanent: false,

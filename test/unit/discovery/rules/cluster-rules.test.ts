@@ -81,6 +81,7 @@ describe("creating a token", () => {
       settings: {},
       members: [],
       removed: [],
+      needsConvention: true,
       sealedIndex: undefined,
     });
   });

@@ -10,6 +10,7 @@ export const SAMPLE_SETTINGS: AllSettings = {
   clientPort: 4001,
   clientScheme: "https",
   srvName: "main",
+  follow: true,
 };
 
 /** Differs from `SAMPLE_SETTINGS` in every value. */
@@ -19,4 +20,5 @@ export const OTHER_SETTINGS: AllSettings = {
   clientPort: 4002,
   clientScheme: "http",
   srvName: "events",
+  follow: false,
 };

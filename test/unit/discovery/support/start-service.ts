@@ -21,7 +21,10 @@ export function writeSecretFile(content: string): string {
   return file;
 }
 
-/** The service has free ports and an admin key named `ops`, and stops when the test ends. */
+/**
+ * The service has free ports and an admin key named `ops`, and stops when the test ends. Most tests make up their members,
+ * so it only looks at them with a flag such as `--follow=127.0.0.0/8`.
+ */
 export async function startService(flags: readonly string[] = [], consoleOptions: ConsoleOptions = {}) {
   const keyFile = writeSecretFile(`ops ${ADMIN_KEY}`);
   const options = readServeOptions(flags, {
@@ -29,6 +32,7 @@ export async function startService(flags: readonly string[] = [], consoleOptions
     QUORATE_LISTEN_DNS: "127.0.0.1:0",
     QUORATE_DATA_DIR: createTemporaryFolder(),
     QUORATE_ADMIN_KEY: keyFile,
+    QUORATE_FOLLOW: "off",
   }) as ServeOptions;
   const service = await startServing(options, silentLogger, consoleOptions);
   onTestFinished(() => service.close());

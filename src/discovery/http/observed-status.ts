@@ -1,0 +1,45 @@
+/** The part of a token's status that describes its running cluster. */
+import type { StatusObserved, StatusObservedMember } from "#discovery-api/messages/token-status.ts";
+import { getObservedCondition, getObservedState } from "../rules/follow/condition.ts";
+import { SYNC_ADVICE } from "../rules/follow/follow-warnings.ts";
+import { type Followed, listKnownMembers } from "../rules/follow/known-members.ts";
+import type { HttpServices } from "./context.ts";
+
+export function buildObservedStatus(services: HttpServices, cluster: Followed): StatusObserved {
+  const { observation } = cluster;
+  const state = getObservedState(cluster, services.discovery.systemNow());
+  const members = listKnownMembers(cluster).map((member): StatusObservedMember => {
+    const { listed, observed, name, isVoter } = member;
+    const condition = getObservedCondition(observation, member);
+    const isOutdated = state === "unobserved" && (condition === "answers" || condition === "down");
+    return {
+      id: observed?.id ?? (cluster.kind === "open" ? listed?.id : undefined),
+      name,
+      peer_urls: observed?.peerUrls ?? listed?.peerUrls ?? [],
+      client_urls: observed?.clientUrls ?? [],
+      role: isVoter ? "member" : "learner",
+      condition: isOutdated ? "unknown" : condition,
+      version: observed?.version,
+    };
+  });
+  const seenAt = observation?.seenAt;
+  return {
+    state,
+    source: seenAt === undefined ? undefined : observation?.isSynced ? "sync" : "service",
+    seen_at: seenAt === undefined ? undefined : new Date(seenAt).toISOString(),
+    problem: state === "unobserved" ? explainUnobserved(services, cluster) : undefined,
+    members,
+  };
+}
+
+/** It only names the service's own settings. Why an address has failed would tell a stranger about our network. */
+function explainUnobserved({ follower }: HttpServices, cluster: Followed): string {
+  if (cluster.observation?.isSynced) return `the last sync was hours ago; ${SYNC_ADVICE}, from a timer`;
+  if (cluster.settings.follow === false)
+    return `this token has follow=false; turn that back on with \`quorate token set --follow\`, or ${SYNC_ADVICE}`;
+  if (follower === undefined)
+    return `this service does not look at clusters; to follow this one, ${SYNC_ADVICE}`;
+  if (!follower.mayLookAt(cluster))
+    return `this service may not look at this cluster's network; ask its operator to set --follow, or ${SYNC_ADVICE}`;
+  return `the service has not seen this cluster; if it runs with mutual peer TLS or behind a firewall, ${SYNC_ADVICE}`;
+}

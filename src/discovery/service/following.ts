@@ -1,0 +1,42 @@
+/** The operations that change what a token knows about its running cluster. */
+import { type Followed, isFollowable } from "../rules/follow/known-members.ts";
+import { type Look, type LookMemory, type Observed, observe } from "../rules/follow/observe.ts";
+import { postponeExpiry } from "../rules/lifetime.ts";
+import type { Rules } from "../rules/rule-inputs.ts";
+import type { ChangeOutcome, TokenChanges } from "./token-changes.ts";
+
+export class Following {
+  readonly #changes: TokenChanges;
+  readonly #rules: Rules;
+
+  constructor(changes: TokenChanges, rules: Rules) {
+    this.#changes = changes;
+    this.#rules = rules;
+  }
+
+  /**
+   * Applies the service's own look at a cluster. Most looks find nothing new, and then the store is not even asked.
+   * @param cluster The token as it was when the look began.
+   */
+  async recordLook(cluster: Followed, look: Look, memory?: LookMemory): Promise<Observed> {
+    const first = this.#observe(cluster, look, memory);
+    if (first.state === cluster) return first;
+    const { result } = await this.#changes.apply(
+      { token: cluster.token },
+      (state): Observed & ChangeOutcome => {
+        const isSame = isFollowable(state) && state.createdIndex === cluster.createdIndex;
+        if (!isSame || state.settings.follow === false) return { ...first, state };
+        return { ...this.#observe(state, look, memory), quota: "optional" };
+      },
+    );
+    return result;
+  }
+
+  /** The state is the input object itself if nothing needs to be stored. */
+  #observe(before: Followed, look: Look, memory?: LookMemory): Observed & { readonly state: Followed } {
+    const observed = observe(before, look, memory);
+    const { observation, outcome } = observed;
+    const after = observation === before.observation ? before : { ...before, observation };
+    return { ...observed, state: outcome === "seen" ? postponeExpiry(this.#rules, after, look.now) : after };
+  }
+}
