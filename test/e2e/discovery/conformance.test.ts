@@ -326,7 +326,7 @@ async function startBackends(
 ): Promise<readonly [etcd: Backend, ours: Backend]> {
   const [keeper, service] = await Promise.all([
     startSingleMember(lab, binaries, "keeper"),
-    Quorate.start(lab),
+    Quorate.start(lab, { flags: ["--follow=off"] }),
   ]);
   return [new Backend(keeper.clientUrl), new Backend(service.url)];
 }

@@ -112,7 +112,7 @@ describe.concurrent("v3 discovery through quorate serve", () => {
 
   test("serves etcd 3.6's calls, and a watch loses no event across a restart", async (context) => {
     const [lab, [etcd]] = openLab(context, needed);
-    const service = await Quorate.start(lab);
+    const service = await Quorate.start(lab, { flags: ["--follow=off"] });
     const ctl = async (...args: readonly string[]): Promise<string> =>
       etcdctl(lab, etcd, [service.url], "3", ...args);
     const token = "3F2504E0-4F89-41D3-9A0C-0305E82C3301";

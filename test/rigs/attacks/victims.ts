@@ -39,7 +39,7 @@ export interface RunningVictim {
 const FLAGS: Readonly<Record<VictimKind, string>> = {
   service: "--public discovery.test",
   "default-service": "",
-  "newcomer-service": `--trust-proxy ${PROXY_ADDRESS} --follow off`,
+  "newcomer-service": `--trust-proxy ${PROXY_ADDRESS}`,
   // This service has no rate limits, because they would stop a flood before it reaches its handler.
   "filled-service":
     "--rate-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys --contact ops@example.com",

@@ -12,6 +12,8 @@ const FILE_NAME_LENGTH = 80;
 
 /** Where a command runs, such as a network namespace: see namespace.ts. */
 export interface Place {
+  /** Set if its network has no route to anything outside the test. A place may also just be a disk or a priority. */
+  readonly isIsolated?: true;
   wrap(command: string, args: readonly string[]): [command: string, args: readonly string[]];
 }
 

@@ -56,6 +56,7 @@ export async function openHub(
 ): Promise<Place> {
   const namespace = await openNamespace(lab, { nameserver: CLIENT_ADDRESS, hosts });
   const hub: Place = {
+    isIsolated: true,
     wrap: (command, args) =>
       namespace.wrap("env", ["NO_PROXY=*", "no_proxy=*", ...variables, command, ...args]),
   };
@@ -64,6 +65,7 @@ export async function openHub(
 }
 
 export class Machine implements Place {
+  readonly isIsolated = true;
   readonly name: string;
   readonly address: string;
   readonly #lab: Lab;

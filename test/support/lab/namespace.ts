@@ -57,5 +57,5 @@ export async function openNamespace(lab: Lab, options: NamespaceOptions): Promis
   // Entering a mount namespace escapes any chroot that the tests run in. `--root` returns to it.
   const enter = ["--target", String(holder.pid), "--net", "--mount", "--root"];
   if (AS_ROOT.length > 0) enter.push("--user", "--preserve-credentials");
-  return { wrap: (command, args) => ["nsenter", [...enter, "--", command, ...args]] };
+  return { isIsolated: true, wrap: (command, args) => ["nsenter", [...enter, "--", command, ...args]] };
 }

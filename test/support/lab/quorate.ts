@@ -10,6 +10,8 @@ import type { Lab, Place } from "./lab.ts";
 import type { Program } from "./program.ts";
 
 const SERVING = /ready to serve discovery requests/;
+/** Keeps a service from looking at clusters. Unlike the flag, it does not stop a release that cannot look, and a flag wins. */
+export const NO_LOOKS = { QUORATE_FOLLOW: "off" } as const;
 
 export interface QuorateOptions {
   /** Another version of quorate. */
@@ -146,11 +148,16 @@ export class Quorate {
     const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, ...getStoreFlags(data)];
     const { binary = QUORATE, flags = [], env = {}, place, tls } = this.#options;
     args.push(...flags);
-    // A service that is not just on loopback would ask made-up members in this machine's real network.
-    const isExposed = place === undefined && /--trust-proxy|--listen-http/.test(flags.join());
-    if (isExposed && binary === QUORATE && !flags.join().includes("--follow")) args.push("--follow=off");
     if (tls !== undefined) args.push("--cert-file", tls.cert, "--key-file", tls.key);
-    return this.#lab.start("quorate", binary, args, { place, env });
+    const follow = this.#mayReachOutside() ? NO_LOOKS : {};
+    return this.#lab.start("quorate", binary, args, { place, env: { ...follow, ...env } });
+  }
+
+  /** By default, a service on loopback only asks its own machine. Any other would ask made-up members in the real network. */
+  #mayReachOutside(): boolean {
+    const { host = "127.0.0.1", flags = [], env = {}, place } = this.#options;
+    if (place?.isIsolated) return false;
+    return host !== "127.0.0.1" || /trust.proxy|listen.http/i.test([...flags, ...Object.keys(env)].join());
   }
 }
 

@@ -29,7 +29,8 @@ async function serve(data: string, flags: readonly string[]): Promise<Service> {
     ? []
     : ["--listen-http=http://127.0.0.1:0"];
   const argv = [...anyPort, "--listen-dns=127.0.0.1:0", ...getStoreFlags(data), ...flags];
-  const options = must(readServeOptions(argv, {}), () => "asked for help");
+  // The members are made up, so the service only looks at them if a flag says so.
+  const options = must(readServeOptions(argv, { QUORATE_FOLLOW: "off" }), () => "asked for help");
   const serving = await startServing(options, silentLogger);
   const url = must(serving.httpAddresses[0], () => "listens nowhere");
   return {

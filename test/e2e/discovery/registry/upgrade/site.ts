@@ -16,7 +16,7 @@ import { HERE, type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
 import { type NamespaceOptions, openNamespace } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { ProgramClock } from "#test/support/lab/program-clock.ts";
-import { Quorate, type QuorateOptions } from "#test/support/lab/quorate.ts";
+import { NO_LOOKS, Quorate, type QuorateOptions } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { EtcdStore, SqliteStore, type Store } from "./stores.ts";
 
@@ -59,6 +59,8 @@ export async function openSite(context: TestContext, namespace?: NamespaceOption
   // The clock stands still, so that two services give the same change the same time.
   const clock = new ProgramClock(lab);
   const { env } = clock;
+  // A look would change a token in only one of the versions that are compared.
+  const serviceEnv = { ...env, ...NO_LOOKS };
   const keyFile = join(lab.dir, "keys");
   writeFileSync(keyFile, `ops ${KEY}\n`, { mode: 0o600 });
   const commonFlags = [
@@ -95,7 +97,7 @@ export async function openSite(context: TestContext, namespace?: NamespaceOption
     },
     serve(version, store, options = {}) {
       const flags = [...commonFlags, ...store.flags, ...(options.flags ?? [])];
-      return Quorate.start(lab, { ...options, binary: binaries[version], flags, env, place });
+      return Quorate.start(lab, { ...options, binary: binaries[version], flags, env: serviceEnv, place });
     },
     async beginUpgrade(store, wrapper = place) {
       const listen = [
@@ -103,7 +105,7 @@ export async function openSite(context: TestContext, namespace?: NamespaceOption
         `--listen-dns=127.0.0.1:${await getFreePort()}`,
       ];
       return lab.start("upgrade", QUORATE, ["serve", ...listen, ...commonFlags, ...store.flags], {
-        env,
+        env: serviceEnv,
         place: wrapper,
       });
     },
