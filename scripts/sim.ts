@@ -1,5 +1,6 @@
 /**
- * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry and machines with agents (test/sim).
+ * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry, a token that follows its cluster,
+ * and machines with agents (test/sim).
  * `--minutes N` runs each simulator for a time, on new seeds. `--seed N --trace` replays one seed.
  * A failing seed prints its last events and makes the exit code 1. An excuse above its ceiling also fails the run.
  */
@@ -11,6 +12,8 @@ import { boolean, integer, list } from "#lib/flags/flags.ts";
 import { AGENT_FAULTS, AGENT_STATES } from "#test/sim/agent/coverage.ts";
 import { findOverusedExcuses } from "#test/sim/agent/excuses.ts";
 import { runAgentSeed } from "#test/sim/agent/run.ts";
+import { runFollowSeed } from "#test/sim/follow/run.ts";
+import { FOLLOW_FAULTS, FOLLOW_STATES } from "#test/sim/follow/world.ts";
 import { NODE_STATES } from "#test/sim/node/coverage.ts";
 import { runNodeSeed } from "#test/sim/node/run.ts";
 import { STATES } from "#test/sim/raft/coverage.ts";
@@ -21,7 +24,7 @@ import { Report } from "#test/sim/report.ts";
 import type { SimResult } from "#test/sim/result.ts";
 import { runScript, type ScriptValues } from "./run-main.ts";
 
-const KINDS = ["core", "nodes", "registry", "agent"] as const;
+const KINDS = ["core", "nodes", "registry", "follow", "agent"] as const;
 type Kind = (typeof KINDS)[number];
 
 interface Simulator {
@@ -36,6 +39,7 @@ const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
   core: { run: runSeed, states: STATES },
   nodes: { run: runNodeSeed, states: NODE_STATES },
   registry: { run: runRegistrySeed, states: REGISTRY_STATES, faults: REGISTRY_FAULTS },
+  follow: { run: runFollowSeed, states: FOLLOW_STATES, faults: FOLLOW_FAULTS },
   agent: { run: runAgentSeed, states: AGENT_STATES, faults: AGENT_FAULTS, checkTotals: findOverusedExcuses },
 };
 
@@ -48,7 +52,7 @@ function parseKind(name: string): Kind {
 const FLAGS = {
   "What to simulate": {
     of: list(
-      "The Raft core alone, whole nodes, front ends that share a registry, or whole machines with their agents",
+      "The Raft core alone, whole nodes, front ends that share a registry, a token that follows its cluster, or whole machines with their agents",
       {
         fallback: KINDS,
         placeholder: KINDS.join(","),

@@ -40,7 +40,9 @@ export class Report<S extends string> {
     };
     return [
       `${formatCount(this.steps)} steps; at rest at most ${this.restTicksMost} ticks after the faults`,
-      ...(this.stranded > 0 ? [`${formatCount(this.stranded)} groups unable to converge, as in etcd`] : []),
+      ...(this.stranded > 0
+        ? [`${formatCount(this.stranded)} runs that cannot converge without an operator`]
+        : []),
       "faults injected",
       ...formatRows(faults),
       "states reached",

@@ -78,8 +78,11 @@ export function mayBeRestored(
   return known.length > 1 && join(theirs) === join(known.flatMap(({ addresses }) => addresses));
 }
 
-function hasBelonged({ observation }: Followed, address: string): boolean {
-  return observation !== undefined && [...observation.reached, ...observation.foreign].includes(address);
+function hasBelonged(cluster: Followed, address: string): boolean {
+  const { members = [], reached = [], foreign = [] } = cluster.observation ?? {};
+  const listed = listCurrentMembers(cluster);
+  const named = members.flatMap(({ peerUrls }) => listAddresses(cluster, listed, peerUrls));
+  return [...named, ...reached, ...foreign].includes(address);
 }
 
 function hasSameName(
