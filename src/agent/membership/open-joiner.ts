@@ -95,10 +95,15 @@ export class OpenJoiner {
     try {
       return await this.#assessToken();
     } catch (error) {
-      if (!hasCode(error, "token_unknown") || !hasProxyData(this.#options.config)) throw error;
+      const { config } = this.#options;
+      const cluster = buildInitialCluster([], this.#token.protocol.token);
+      // A DNS token rejects the discovery protocols. The proxy reads its status instead, or fails with the same error.
+      if (hasCode(error, "refused_by_service") && config.proxy !== "off")
+        return { type: "full", cluster, reason: "--proxy is set, so this machine forwards requests" };
+      if (!hasCode(error, "token_unknown") || !hasProxyData(config)) throw error;
       // A cluster outlives its token, and its proxies must too.
       const reason = "the token no longer exists, and this machine is a proxy of its cluster";
-      return { type: "full", cluster: buildInitialCluster([], this.#token.protocol.token), reason };
+      return { type: "full", cluster, reason };
     }
   }
 

@@ -25,6 +25,8 @@ export interface Survey {
   readonly voters?: number | undefined;
   /** At the first start, the ID of the cluster if the proxy's token or list names its founders. */
   readonly foundersId?: bigint | undefined;
+  /** Whether the proxy has yet to see its cluster. An ID then comes from its token, which alone can tell a restore from a stranger. */
+  readonly isFirstStart?: boolean | undefined;
   /** Whether signed reports name the cluster. The proxy then believes them, and draws no conclusions of its own. */
   readonly isReported?: boolean;
   /** The answers of the peers that the proxy knows. */
@@ -62,10 +64,10 @@ export function chooseCluster(survey: Survey): Choice {
   if (isReported) return decide(view, `no member of ${own} answers`);
   if (view !== undefined && hasStartedOver(view, voters))
     return decide(undefined, `a member of ${own} runs without the others, and may have lost its data`);
-  return decide(
-    view ?? findRestored(saved, toAddress) ?? findRestored(listed, toAddress),
-    `no member of ${own} answers`,
-  );
+  const restored = survey.isFirstStart
+    ? undefined
+    : (findRestored(saved, toAddress) ?? findRestored(listed, toAddress));
+  return decide(view ?? restored, `no member of ${own} answers`);
 }
 
 /**

@@ -21,13 +21,13 @@ import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls, parseStaticCluster } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
-import { type FirstPeers, toFirstPeers } from "./cluster-source.ts";
+import { createTokenLookup, type FirstPeers, toFirstPeers } from "./cluster-source.ts";
 import { joinExisting } from "./join-existing.ts";
 import { findSrvMembers } from "./srv-members.ts";
 
@@ -118,6 +118,19 @@ export async function findProxyPeers(config: NodeConfig, tools: BootstrapTools):
   const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   if (getDiscoveryToken(config) === "")
     return toFirstPeers(await resolveInitialCluster(config, "proxy", addresses, tools));
+  try {
+    return await findFounders(config, tools);
+  } catch (error) {
+    // A DNS token rejects both discovery protocols, and only its status lists the members.
+    const listed =
+      hasCode(error, "refused_by_service") && (await createTokenLookup(config, tools.signal)?.());
+    if (!listed) throw error;
+    return listed;
+  }
+}
+
+/** Waits until an open token is complete, and registers the proxy with it. */
+async function findFounders(config: NodeConfig, tools: BootstrapTools): Promise<FirstPeers> {
   const { registerProxy } = await import("./register-proxy.ts");
   const context = { ...tools, mark: getRegistrationMark(config) };
   // `--proxy` is not allowed with a v3 token, so such a proxy has found the token full before, and need not wait.

@@ -1,18 +1,16 @@
 /** Where a proxy learns of its cluster, apart from its cluster file and the members themselves. */
 
 import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
+import type { TokenPeers } from "#discovery-api/client/token-peers.ts";
 import { computeClusterId, computeMemberId } from "#etcd-api/proto/member-id.ts";
+import { looksLikeJoinUrl } from "#etcd-core/config/agent-only.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { findSrvMembers } from "./srv-members.ts";
 
 /** The peers that a proxy finds in its token, its list or the SRV records at its first start. */
-export interface FirstPeers {
-  readonly peerUrls: readonly string[];
-  /** The ID of the cluster if these members have founded it. It identifies the cluster even after most have left. */
-  readonly foundersId?: bigint | undefined;
-}
+export type FirstPeers = TokenPeers;
 
 export interface ClusterSource {
   /**
@@ -24,6 +22,8 @@ export interface ClusterSource {
   readonly origin?: string | undefined;
   /** Returns the peer URLs that the SRV records list now. */
   readonly lookUpSrv?: (() => Promise<readonly string[]>) | undefined;
+  /** Returns the members that an open token or a DNS token knows now, or undefined if its service does not say. */
+  readonly lookUpToken?: (() => Promise<TokenPeers | undefined>) | undefined;
   /**
    * Returns the cluster of a join URL's newest verified report, without waiting for the service.
    * @param isLost Whether the proxy has no cluster, and should look for a newer report more often.
@@ -48,6 +48,18 @@ export function createSrvLookup(config: NodeConfig): ClusterSource["lookUpSrv"] 
   return async () => [...(await findSrvMembers(config, "proxy", tools)).members.values()].flat();
 }
 
+/** Returns a function that reads the token's status once and quietly, or undefined without an open token or a DNS token. */
+export function createTokenLookup(config: NodeConfig, signal: AbortSignal): ClusterSource["lookUpToken"] {
+  const { discovery, discoveryV3 } = config;
+  if ((discovery === "" && discoveryV3 === undefined) || looksLikeJoinUrl(discovery)) return undefined;
+  return async () => {
+    const { readTokenStatus } = await import("./read-token-status.ts");
+    const { listTokenPeers } = await import("#discovery-api/client/token-peers.ts");
+    const status = await readTokenStatus(config, signal);
+    return status?.observed && listTokenPeers(status, systemResolver);
+  };
+}
+
 export const CHECK_MEMBERS =
   "check that the members are running, and that the proxy can reach their peer and client URLs with a certificate " +
   "that they accept";
@@ -64,5 +76,9 @@ export function adviseOnRefusal(
     source.lookUpSrv === undefined
       ? "as `quorate node --proxy=on --initial-cluster=NAME=PEER_URL,…`, with the current members and its other flags"
       : "once the SRV records list the current members";
-  return `${CHECK_MEMBERS}; if the cluster has been replaced or has other members now, stop the proxy, ${forget}and start it again ${restart}`;
+  const sync =
+    source.lookUpToken === undefined
+      ? ""
+      : "; the token is enough instead of that list, once its service sees the cluster or you have run `quorate token sync`";
+  return `${CHECK_MEMBERS}; if the cluster has been replaced or has other members now, stop the proxy, ${forget}and start it again ${restart}${sync}`;
 }

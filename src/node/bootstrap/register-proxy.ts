@@ -1,18 +1,13 @@
 /** Tells quorate's discovery service about a proxy, so that the token's page can list it. etcd's proxy does not do this. */
 
-import { createTokenService, requestStatus } from "#discovery-api/client/http/token-service.ts";
 import { formatMemberValue } from "#discovery-api/client/registration/initial-cluster.ts";
 import { sendV2 } from "#discovery-api/client/v2/requests.ts";
-import { getRegistryFolder, listTokenHttpUrls } from "#discovery-api/client/v3/registry.ts";
+import { getRegistryFolder } from "#discovery-api/client/v3/registry.ts";
 import { openDiscoveryRpc } from "#discovery-api/client/v3/rpc.ts";
-import { TOKEN_STATUS } from "#discovery-api/messages/response-schemas.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { DEFAULT_PEER_URL } from "#etcd-core/config/node-flags.ts";
-import { matchesSchema } from "#lib/schema.ts";
-
-/** The proxy's start waits at most this long for each request. */
-const TIMEOUT_MS = 2000;
+import { openTokenService, readTokenStatus, TIMEOUT_MS } from "./read-token-status.ts";
 
 /**
  * Makes one attempt to register with a full token. It ignores failures, because a proxy works without being listed,
@@ -26,20 +21,14 @@ export async function registerProxy(config: NodeConfig, signal: AbortSignal): Pr
 
 async function register(config: NodeConfig, signal: AbortSignal): Promise<void> {
   const { name, advertisePeerUrls: peerUrls, discovery, discoveryV3: v3 } = config;
-  const openService = (url: string) => ({
-    ...createTokenService(url, v3 ?? config.discoveryTls, config.discoveryProxy),
-    timeoutMs: TIMEOUT_MS,
-    signal,
-  });
-  const urls = v3 === undefined ? [discovery] : listTokenHttpUrls(v3).map(String);
   // Other services have no status, so nothing is written to them.
-  const status = await Promise.any(urls.map((url) => requestStatus(openService(url))));
-  if (!matchesSchema(TOKEN_STATUS, status) || status.state !== "complete") return;
+  const status = await readTokenStatus(config, signal);
+  if (status?.state !== "complete") return;
   if (status.members.some((member) => member.peer_urls.some((url) => peerUrls.includes(url)))) return;
   const id = formatId(computeMemberId(peerUrls, v3?.token ?? discovery));
   const value = formatMemberValue(name, peerUrls);
   if (v3 === undefined) {
-    await sendV2(openService(discovery), { type: "register", id, value });
+    await sendV2(openTokenService(config, discovery, signal), { type: "register", id, value });
     return;
   }
   const rpc = await openDiscoveryRpc({ ...v3, requestTimeoutMs: TIMEOUT_MS });

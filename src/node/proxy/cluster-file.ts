@@ -17,13 +17,15 @@ const FOLDER_MODE = 0o700;
 const FILE_MODE = 0o600;
 
 export interface KnownCluster {
-  /** Absent until the proxy has chosen a cluster. */
+  /** Absent until the proxy has chosen a cluster, unless its token names one. */
   readonly clusterId?: bigint | undefined;
   readonly peerUrls: readonly string[];
   /** How many voters the cluster had at the last refresh. */
   readonly voters?: number | undefined;
   /** See `Survey`. It is not saved, because the file is only written once the proxy has chosen. */
   readonly foundersId?: bigint | undefined;
+  /** See `Survey`. It is not saved either. */
+  readonly isFirstStart?: boolean | undefined;
   /** See `ClusterSource`. */
   readonly origin?: string | undefined;
 }

@@ -26,6 +26,8 @@ import type { Peers } from "./peers.ts";
 
 /** A proxy that cannot forward refreshes this often, however long its interval is. */
 const RETRY_MS = 1000;
+/** A proxy that has no cluster reads its token this often. */
+const TOKEN_PAUSE_MS = 10_000;
 const MOVED = "the proxy has moved to another cluster";
 
 export interface OwnClusterOptions {
@@ -55,6 +57,7 @@ export class OwnCluster {
   /** The last text of each kind of log line, so that a refresh does not repeat it. */
   readonly #logged = new Map<string, string>();
   #timer: NodeJS.Timeout | undefined;
+  #nextTokenReadAt = 0;
   #isClosed = false;
 
   constructor(options: OwnClusterOptions) {
@@ -118,6 +121,8 @@ export class OwnCluster {
     if (this.#isClosed) return;
     this.#refusal = choice.type === "refuse" ? choice.problem : undefined;
     if (choice.type === "follow") await this.#follow(choice.cluster);
+    // A service that hangs must not delay the next refresh.
+    else this.#followToken().catch((error: unknown) => logBug(logger, "read the token", error));
     this.#logState();
     // A member that hangs must not delay the start or the next refresh.
     health.run().catch((error: unknown) => logBug(logger, "check the members' health", error));
@@ -130,6 +135,25 @@ export class OwnCluster {
     this.#switchTo(report.clusterId);
     const known = report.clusterId === this.#known.clusterId ? this.#known.peerUrls : [];
     this.#known = { clusterId: report.clusterId, peerUrls: [...new Set([...known, ...report.peerUrls])] };
+  }
+
+  /**
+   * Looks for the members in the token, because all those that the proxy knows may have been replaced. A proxy that has
+   * had a cluster only takes addresses at which that cluster answers, because an open token is not signed.
+   */
+  async #followToken(): Promise<void> {
+    const { source, peers } = this.#options;
+    if (performance.now() < this.#nextTokenReadAt) return;
+    this.#nextTokenReadAt = performance.now() + TOKEN_PAUSE_MS;
+    const found = await source.lookUpToken?.();
+    const known = this.#known;
+    if (found === undefined || this.#refusal === undefined || this.#isClosed) return;
+    if (known.isFirstStart) this.#known = { ...known, ...found };
+    else if (known.clusterId !== undefined && known.clusterId === found.foundersId) {
+      const { peerUrls } = found;
+      const choice = await peers.survey({ ...known, peerUrls, isFirstStart: true }, {});
+      if (choice.type === "follow" && this.#known === known) this.#known = { ...known, peerUrls };
+    }
   }
 
   /** Closes all connections if they lead to another cluster than this one. */
@@ -153,7 +177,7 @@ export class OwnCluster {
       logger.info({ from: this.#known.peerUrls, to: peerUrls }, "proxy updated peer URLs");
     // A learner rejects almost every request.
     const voters = listVoters(cluster);
-    this.#known = { ...this.#known, clusterId, peerUrls, voters: voters.length };
+    this.#known = { ...this.#known, clusterId, peerUrls, voters: voters.length, isFirstStart: false };
     this.#cluster = cluster;
     this.#refusal = undefined;
     const before = this.endpoints.all;

@@ -48,16 +48,27 @@ async function findCluster(invocation: CtlInvocation): Promise<ClientOptions> {
     const isSecure = !values.insecureTransport || [cert, key, cacert].some((file) => file !== "");
     const insecureDiscovery = allowsInsecureDiscovery(invocation);
     const resolved = { ...values, insecureDiscovery };
-    return { endpoints: await resolveEndpoints(resolved, ALLOW_PLAIN), isSecure, tls: openTls(resolved) };
+    const base = { isSecure, tls: openTls(resolved) };
+    if (!(await isOpenToken(values.discovery)))
+      return { ...base, endpoints: await resolveEndpoints(resolved, ALLOW_PLAIN) };
+    const { openTokenCluster } = await import("./token-cluster.ts");
+    return openTokenCluster(resolved, base, (urls) =>
+      insecureDiscovery ? urls : keepSecureEndpoints(urls, values.discovery, ALLOW_PLAIN),
+    );
   }
   // SRV records are not signed, so with a join URL they must not downgrade the connection to plain text.
-  const selection = { ...values, discovery: "", insecureDiscovery: false };
+  const selection = { ...values, insecureDiscovery: false };
   const source = typed.has("discovery-srv") ? { endpoints: [] } : { discoverySrv: "" };
   const selected = hasEndpointFlags(typed)
     ? await resolveEndpoints({ ...selection, ...source }, OMIT_DOMAIN)
     : undefined;
   const { openSignedCluster } = await import("./signed-cluster.ts");
   return openSignedCluster(joinUrl, invocation, selected);
+}
+
+/** A join URL only gets here if it came from the environment and explicit endpoints took precedence, so it is ignored. */
+async function isOpenToken(url: string): Promise<boolean> {
+  return url !== "" && !(await import("#discovery-api/client/signed/join-url.ts")).isSigned(url);
 }
 
 function throwAsCtlError(error: unknown): never {
@@ -68,10 +79,10 @@ function throwAsCtlError(error: unknown): never {
 
 /** @param plainHint The advice if discovery finds only endpoints without TLS, and may not use them. */
 async function resolveEndpoints(values: GlobalValues, plainHint: string): Promise<readonly string[]> {
-  const isDiscovered = values.discoverySrv !== "" || values.discovery !== "";
+  const isDiscovered = values.discoverySrv !== "";
   const found = isDiscovered ? await (await import("./endpoint-discovery.ts")).discoverEndpoints(values) : [];
   if (found.length > 0 && !values.insecureDiscovery)
-    return keepSecureEndpoints(found, values.discoverySrv || values.discovery, plainHint);
+    return keepSecureEndpoints(found, values.discoverySrv, plainHint);
   const endpoints = (found.length > 0 ? found : values.endpoints).map((each) => each.trim()).filter(Boolean);
   if (endpoints.length > 0) return endpoints;
   throw new CtlError(

@@ -1,6 +1,5 @@
 /** Connects `quorate ctl` to the cluster of a join URL. */
 
-import { setMaxListeners } from "node:events";
 import { listClientUrls, locateCluster } from "#agent/api/locate-cluster.ts";
 import {
   explainCertificates,
@@ -16,24 +15,20 @@ import { createTokenService, withRateLimitRetry } from "#discovery-api/client/ht
 import { findPreviousJoinUrl } from "#discovery-api/client/signed/find-join-url.ts";
 import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
-import { checkClusterId, WrongClusterError } from "#etcd-api/client/check-cluster-id.ts";
-import { GrpcChannel, type GrpcChannelOptions } from "#etcd-api/client/grpc-channel.ts";
+import { checkClusterId } from "#etcd-api/client/check-cluster-id.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { clampTimerMs } from "#lib/timer-ms.ts";
-import type { ClientTls } from "#net/pki/tls.ts";
 import type { CtlInvocation } from "../global-flags.ts";
+import {
+  type ClusterOptions,
+  describeFailures,
+  type Failures,
+  hasOtherCluster,
+  probeEndpoints,
+} from "./probe-endpoints.ts";
 
 /** Unless `--command-timeout` is set, a command waits this long for a new cluster to form. */
 const FOUNDING_WAIT_MS = 30_000;
 const BYPASS = "add --endpoints HOST:2379 and give the join URL with --secret-file or --join-url";
-
-/** The connection error of each endpoint. */
-type Failures = ReadonlyMap<string, Error>;
-
-export interface SignedClusterOptions extends Pick<GrpcChannelOptions, "isSecure" | "verify"> {
-  readonly endpoints: readonly string[];
-  readonly tls: ClientTls;
-}
 
 /**
  * Finds the cluster's members, and returns the endpoints and TLS settings to reach them with.
@@ -44,7 +39,7 @@ export async function openSignedCluster(
   joinUrl: string,
   { values, given, environment }: CtlInvocation,
   selected: readonly string[] | undefined,
-): Promise<SignedClusterOptions> {
+): Promise<ClusterOptions> {
   const { url, key } = requireJoinUrl(joinUrl, findPreviousJoinUrl(environment, joinUrl));
   // Pass no user. The caller logs in later, because it may have to prompt for the password.
   const access = await openMemberAccess(key, { ...values, user: "" });
@@ -58,7 +53,7 @@ export async function openSignedCluster(
   const probed = new Map<ClusterMembers, Failures | undefined>();
   const check = async (cluster: ClusterMembers): Promise<Failures | undefined> => {
     if (!probed.has(cluster))
-      probed.set(cluster, await probe(toOptions(cluster, access, needsTls), values.dialTimeout));
+      probed.set(cluster, await probeEndpoints(toOptions(cluster, access, needsTls), values.dialTimeout));
     return probed.get(cluster);
   };
   const cluster = await locateCluster({
@@ -81,7 +76,7 @@ export async function openSignedCluster(
   });
 }
 
-function toOptions(cluster: ClusterMembers, { tls }: MemberAccess, needsTls: boolean): SignedClusterOptions {
+function toOptions(cluster: ClusterMembers, { tls }: MemberAccess, needsTls: boolean): ClusterOptions {
   return {
     endpoints: listClientUrls(cluster).filter((url) => !needsTls || isSecure(url)),
     isSecure: true,
@@ -91,42 +86,13 @@ function toOptions(cluster: ClusterMembers, { tls }: MemberAccess, needsTls: boo
 }
 
 /**
- * Connects to all endpoints. Returns undefined as soon as a member of the cluster responds, and otherwise the failures.
- */
-async function probe(options: SignedClusterOptions, timeoutMs: number): Promise<Failures | undefined> {
-  const closing = new AbortController();
-  const settled = Promise.withResolvers<void>();
-  const failures = new Map<string, Error>();
-  const channels = options.endpoints.map((endpoint) => {
-    const channel: GrpcChannel = new GrpcChannel(endpoint, options, closing.signal, () => {
-      if (channel.failure !== undefined)
-        failures.set(endpoint, new Error(channel.failure, { cause: channel.cause }));
-      if (channel.isReady || failures.size === channels.length) settled.resolve();
-    });
-    return channel;
-  });
-  const timer = setTimeout(settled.resolve, channels.length === 0 ? 0 : clampTimerMs(timeoutMs));
-  setMaxListeners(0, closing.signal);
-  for (const channel of channels) channel.connect();
-  await settled.promise;
-  const isReachable = channels.some(({ isReady }) => isReady);
-  clearTimeout(timer);
-  for (const channel of channels) channel.disconnect();
-  closing.abort();
-  return isReachable ? undefined : failures;
-}
-
-/**
  * Turns the failures into an error if waiting cannot help. Returns undefined if the members may only be restarting, in
  * which case the command waits for them as usual.
  */
 function explainFailures(failures: Failures, access: MemberAccess): EnvironmentError | undefined {
-  const details = [...failures]
-    .map(([endpoint, { message }]) => `${endpoint}: ${message}`)
-    .toSorted()
-    .join("; ");
+  const details = describeFailures(failures);
   const errors = [...failures.values()];
-  if (errors.some(({ cause }) => cause instanceof WrongClusterError))
+  if (hasOtherCluster(failures))
     return new EnvironmentError(
       "other_cluster",
       `another cluster runs at the reported addresses: ${details}`,

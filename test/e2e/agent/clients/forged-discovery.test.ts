@@ -48,7 +48,8 @@ test("with a TLS flag, ctl and doctor use plain endpoints only with --insecure-d
   const serviceFiles = await authority.issue("service", ["IP:127.0.0.1"]);
   const service = await Quorate.start(lab, { tls: { ...serviceFiles, ca: authority.ca } });
   const token = await service.newToken("size=1");
-  await service.curl("-X", "PUT", "-d", `value=a=${impostor.peerUrl}`, `${token}/1`);
+  const [id] = (await etcdctl(lab, etcd, [impostor.clientUrl], "3", "member", "list")).split(",");
+  await service.curl("-X", "PUT", "-d", `value=a=${impostor.peerUrl}`, `${token}/${id}`);
   const put = (...flags: readonly string[]): Promise<Finished> =>
     lab.run(QUORATE, ["ctl", nameServer, ...PATIENT[3], ...flags, "put", "password", "secret"]);
   const srv = `--discovery-srv=${DOMAIN}`;
