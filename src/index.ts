@@ -9,7 +9,12 @@ export type {
   TokenDetails,
   TokenSummary,
 } from "#discovery-api/messages/admin-api.ts";
-export type { ListChange, MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
+export type {
+  ListChange,
+  MemberChange,
+  SettingsChange,
+  TokenStatus,
+} from "#discovery-api/messages/token-status.ts";
 export {
   type Cluster,
   type ClusterMember,

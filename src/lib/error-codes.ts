@@ -75,6 +75,7 @@ export type RejectionCode =
   /** The request came through one of etcd's discovery protocols. */
   | "dns_only"
   | "not_editable"
+  | "owner_key_exists"
   // a signed token
   /** The request came through one of etcd's discovery protocols. */
   | "signed_only"

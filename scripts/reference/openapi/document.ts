@@ -5,7 +5,8 @@ import { integer, ref, SCHEMAS, type Schema, type Table, text } from "./schemas.
 
 export const KEYS = {
   newKey: "a key from --new-key, if the service has that flag",
-  ownerKey: "the token's owner key or an admin key, with --require-owner-key",
+  ownerKey:
+    "the token's owner key or an admin key, if the token has an owner key or the service has --require-owner-key",
   adminKey: "a key from --admin-key",
 };
 

@@ -7,6 +7,7 @@ import * as v from "valibot";
 import {
   EXTEND_PARAMETERS,
   LIST_PARAMETERS,
+  OWNER_KEY_PARAMETERS,
   PURGE_PARAMETERS,
   STORAGE_PARAMETERS,
 } from "#discovery/http/admin.ts";
@@ -14,6 +15,7 @@ import { OWNER_KEY_HEADER } from "#discovery/http/context.ts";
 import { CUSTOM_SIZE_PARAMETERS } from "#discovery/http/custom-token.ts";
 import { EDIT_PARAMETERS } from "#discovery/http/members.ts";
 import { NEW_PARAMETERS } from "#discovery/http/new.ts";
+import { SETTINGS_PARAMETERS } from "#discovery/http/owner-edits.ts";
 import { NAMED_SETTINGS, type ParameterSchema } from "#discovery/http/parameters.ts";
 import { JSON_TYPE, type V2RejectionName } from "#discovery/http/responses.ts";
 import { STATUS_TYPE } from "#discovery/http/status.ts";
@@ -30,6 +32,10 @@ import { integer, ref, type Schema, type Table, text, toParameterTable } from ".
 /** A setting arrives as text, but OpenAPI describes the value that the text stands for. */
 const SETTING_VALUES = Object.fromEntries(NAMED_SETTINGS.map(({ parameter, schema }) => [parameter, schema]));
 const NEW_TABLE = toParameterTable(v.object({ ...NEW_PARAMETERS.entries, ...SETTING_VALUES }));
+
+const SETTINGS_TABLE = Object.fromEntries(
+  Object.entries(NEW_TABLE).filter(([name]) => name in SETTINGS_PARAMETERS.entries),
+);
 
 export interface Operation {
   readonly id: string;
@@ -78,7 +84,7 @@ export const CAUSES: Readonly<Record<V2RejectionName, string>> = {
   needsHttps: "the request came to port 80 of a public service",
   methodNotAllowed: "unsupported method",
   conflict:
-    "the domain or token is taken, the token is not complete yet, a report is not newer than the last one, or a message has the wrong challenge",
+    "the domain or token is taken, the token has an owner key, the token is not complete yet, a report is not newer than the last one, or a message has the wrong challenge",
   deleted: "the token of an idempotency key no longer exists, or a signed token was deleted",
   alreadyExists: "the member or custom token already exists",
   bodyTooLarge: "the body is too large",
@@ -109,7 +115,7 @@ const LIFETIME = {
   [LIFETIME_HEADER]: text("until when the token and its DNS names last, and who needs them"),
 };
 const OWNER_KEY = {
-  [OWNER_KEY_HEADER]: text("key that deletes or edits the token, with --require-owner-key"),
+  [OWNER_KEY_HEADER]: text("key that deletes or edits the token, with `owner-key` or --require-owner-key"),
 };
 const INDEX = {
   "X-Etcd-Index": integer("the token's current index; to wait for changes, pass this plus 1 as waitIndex"),
@@ -153,6 +159,19 @@ const TOKEN: readonly Operation[] = [
     },
     resultHeaders: { ...INDEX, ...WARNING, ...LIFETIME, ...CHALLENGE },
     errors: [...READ_ERRORS, "conflict", "deleted"],
+  },
+  {
+    id: "setSettings",
+    methods: ["PATCH"],
+    path: "/{token}",
+    summary: "Change the settings of a token",
+    description:
+      "A setting that is left out stays as it is, and an empty one returns to its default. `follow=false` also discards what the service has seen. A signed token takes no settings.",
+    key: "ownerKey",
+    query: SETTINGS_TABLE,
+    form: SETTINGS_TABLE,
+    result: json("SettingsChange"),
+    errors: [...FORM_ERRORS, ...ADMIN_ERRORS, "keyNotFound"],
   },
   { ...DELETE, id: "deleteToken", path: "/{token}", summary: "Delete a token" },
   { ...KEYS, id: "readSize", methods: ["GET"], path: "/{token}/_config/size", summary: "Read the size" },
@@ -353,6 +372,17 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       summary: "Extend any token",
       ...inQueryOrForm(EXTEND_PARAMETERS),
       errors: [...ADMIN.errors, ...FORM_ERRORS],
+    },
+    {
+      ...ADMIN,
+      id: "adminIssueOwnerKey",
+      methods: ["POST"],
+      path: "/admin/owner-keys/{token}",
+      summary: "Give a token an owner key",
+      ...inQueryOrForm(OWNER_KEY_PARAMETERS),
+      statuses: [201],
+      resultHeaders: OWNER_KEY,
+      errors: [...ADMIN.errors, ...FORM_ERRORS, "conflict"],
     },
     { ...ADMIN, id: "adminDeleteToken", methods: ["DELETE"], summary: "Delete any token" },
     {

@@ -67,6 +67,7 @@ const BODIES = {
   Member: responses.STATUS_MEMBER,
   MemberChange: responses.MEMBER_CHANGE,
   ListChange: responses.LIST_CHANGE,
+  SettingsChange: responses.SETTINGS_CHANGE,
   SettingChange: responses.SETTING_CHANGE,
   WaitingMember: responses.WAITING_MEMBER,
   Refusal: responses.STATUS_REFUSAL,

@@ -1,17 +1,18 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { formatJoinUrl, readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
-import { getErrorMessage, UsageError } from "#lib/errors.ts";
-import { boolean, duration, integer, list, text } from "#lib/flags/flags.ts";
+import { UsageError } from "#lib/errors.ts";
+import { boolean, duration, integer, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { checkFileAbsent, KEY_MODE, writeNewFile } from "#net/pki/key-files.ts";
 import { readPkiFile } from "#net/pki/reloading.ts";
 import { defineCommand, printNote, syncOutput } from "../support/command.ts";
+import { rejectOwnerKeyFile, saveOwnerKey } from "../support/owner-key.ts";
 import {
   CLIENT_SCHEME_FLAG,
   createServiceClient,
+  FOLLOW_FLAG,
   findReadableService,
   SERVICE_FLAGS,
   SETTING_FLAGS,
@@ -30,6 +31,7 @@ const FLAGS = {
     ),
     ...SETTING_FLAGS,
     "client-scheme": CLIENT_SCHEME_FLAG,
+    follow: FOLLOW_FLAG,
     member: list("create a permanent DNS token, for --discovery-srv; repeat for every member", {
       placeholder: "NAME=URL",
     }),
@@ -37,6 +39,9 @@ const FLAGS = {
       "file with an idempotency key, a secret that makes repeated runs print the same URL",
       "",
       "FILE",
+    ),
+    "owner-key": withoutVariable(
+      boolean("ask for an owner key, which `quorate token sync` needs; the URL then no longer allows edits"),
     ),
     "owner-key-file": text(
       "new file for the owner key, if the service returns one; defaults to standard error",
@@ -87,10 +92,7 @@ export const newToken = defineCommand({
         ? undefined
         : String(readPkiFile("key", values.idempotencyKeyFile)).trim();
     if (idempotencyKey === undefined && existsSync(values.ownerKeyFile))
-      throw new UsageError(
-        `--owner-key-file ${values.ownerKeyFile} exists and may hold another token's key`,
-        { advice: "choose a new file" },
-      );
+      rejectOwnerKeyFile(values.ownerKeyFile);
     const { url, warning, ownerKey } = await service.create({
       size: given.has("size") ? values.size : values.member.length || values.size,
       signed: values.signed,
@@ -99,6 +101,8 @@ export const newToken = defineCommand({
       idempotencyKey,
       ...toTokenSettings(values),
       clientScheme: values.clientScheme || undefined,
+      follow: values.follow ? undefined : false,
+      ownerKey: values.ownerKey,
     });
     if (warning !== undefined) printNote(`warning: ${warning}`);
     const key = values.signed ? readJoinUrl(url).key : undefined;
@@ -106,7 +110,8 @@ export const newToken = defineCommand({
     // not reach.
     if (key !== undefined) printJoinUrl(installed?.readOptions().publicUrl || server, key, values.size);
     else process.stdout.write(`${url}\n`);
-    const code = saveOwnerKey(ownerKey, values.ownerKeyFile);
+    const code =
+      ownerKey === undefined ? explainMissingKey(values) : saveOwnerKey(ownerKey, values.ownerKeyFile);
     // Ask `server` for the domain, because this machine may not reach the public address in the URL. Ignore a failure,
     // because other discovery services have no DNS.
     const token = key?.token ?? url.replace(/.*\//, "");
@@ -129,27 +134,12 @@ function printJoinUrl(server: string, key: TokenKey, size: number): void {
   );
 }
 
-/**
- * Saves the owner key, and returns the exit code. A key that is not saved is printed, because the service cannot show
- * it again.
- */
-function saveOwnerKey(key: string | undefined, file: string): number {
-  if (key === undefined) {
-    if (file !== "")
-      printNote(`warning: the service runs without --require-owner-key, so ${file} was not written`);
-    return 0;
-  }
-  const shown = `owner key, shown only once: ${key}`;
-  try {
-    if (file === "") printNote(shown);
-    // A run with an idempotency key may find the file of the previous run.
-    else if (!existsSync(file) || readFileSync(file, "utf8").trim() !== key) {
-      checkFileAbsent(file, "choose a new file");
-      writeNewFile(file, `${key}\n`, KEY_MODE);
-    }
-    return 0;
-  } catch (error) {
-    printNote(`cannot write --owner-key-file: ${getErrorMessage(error)}; ${shown}`);
-    return 1;
-  }
+/** Returns the exit code. */
+function explainMissingKey({ ownerKey, ownerKeyFile }: { ownerKey: boolean; ownerKeyFile: string }): number {
+  if (ownerKey) printNote("the service returned no owner key; ask its operator for one");
+  else if (ownerKeyFile !== "")
+    printNote(
+      `warning: the token has no owner key, so ${ownerKeyFile} was not written; to ask for one, add --owner-key`,
+    );
+  return ownerKey ? 1 : 0;
 }

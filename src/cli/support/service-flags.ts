@@ -4,7 +4,15 @@ import type { NewToken } from "#discovery-api/client/client-types.ts";
 import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { UsageError } from "#lib/errors.ts";
-import { duration, type FlagValues, integer, type MergedGroups, text } from "#lib/flags/flags.ts";
+import {
+  boolean,
+  duration,
+  type FlagValues,
+  integer,
+  type MergedGroups,
+  text,
+  withoutVariable,
+} from "#lib/flags/flags.ts";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
 import { readPkiFile } from "#net/pki/reloading.ts";
 import { InstalledService } from "./installed-service.ts";
@@ -26,12 +34,7 @@ export const SETTING_FLAGS = {
   label: text("label that helps the operator find the token, such as team-a", "", "LABEL"),
   domain: text("domain for the cluster's SRV records; needs --dns-allow-domain on the service", "", "DOMAIN"),
   "srv-name": text("name that members and clients pass as --discovery-srv-name", "", "NAME"),
-  "client-port": integer(
-    "port in the client SRV records; 0 uses the service's --dns-client-port",
-    0,
-    0,
-    65_535,
-  ),
+  "client-port": integer("port in the client SRV records; 0 follows the members", 0, 0, 65_535),
 };
 
 /** A signed token has no such setting, because its cluster reports its client URLs. */
@@ -39,6 +42,11 @@ export const CLIENT_SCHEME_FLAG = text(
   "http or https, for the client SRV records; defaults to the scheme of the peer URLs",
   "",
   "SCHEME",
+);
+
+/** It has no variable, because QUORATE_FOLLOW is a setting of the service. */
+export const FOLLOW_FLAG = withoutVariable(
+  boolean("let the service look at the running cluster, so that the client records follow it", true),
 );
 
 /** Turns the flags into a token's settings, leaving out those that have their empty default. */

@@ -44,7 +44,12 @@ export interface TokenOptions {
   readonly clientScheme?: string | undefined;
   /** The name that members and clients pass as `--discovery-srv-name`. */
   readonly srvName?: string | undefined;
+  /** Whether the service may look at the running cluster; true by default. A signed token does not take it. */
+  readonly follow?: boolean | undefined;
 }
+
+/** An undefined setting stays as it is, and "" or 0 restores its default. */
+export type SettingsEdit = Pick<TokenOptions, "clientPort" | "clientScheme" | "follow">;
 
 /** All members of a DNS token. In an edit, an undefined setting stays as it is, and "" or 0 restores its default. */
 export interface MemberList extends TokenOptions {
@@ -62,6 +67,8 @@ export interface NewToken extends TokenOptions {
    * token even returns if its list has changed, or if the service has lost it.
    */
   readonly idempotencyKey?: string | undefined;
+  /** Asks for an owner key. The token's URL is then no longer enough to edit or delete it. */
+  readonly ownerKey?: boolean | undefined;
   /** Creates a signed token, for `quorate join`. The client generates its secret, and never sends it. */
   readonly signed?: boolean | undefined;
   /** How long machines may found the cluster of a signed token, in milliseconds; 24 hours by default. */
@@ -72,8 +79,8 @@ export interface CreatedToken {
   /** The discovery URL, for etcd's `--discovery`, or a signed token's join URL. Keep it secret, because it lets anyone register. */
   readonly url: string;
   /**
-   * Only set if the service runs with `--require-owner-key`. The service returns it again only for the same
-   * `idempotencyKey`.
+   * Only set if you have asked for one, or the service runs with `--require-owner-key`. The service returns it again only
+   * for the same `idempotencyKey`.
    */
   readonly ownerKey: string | undefined;
   /** The service's advice, for example about a size of 1. */

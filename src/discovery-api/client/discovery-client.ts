@@ -13,12 +13,18 @@ import {
   LIST_CHANGE,
   MEMBER_CHANGE,
   PURGE_RESULT,
+  SETTINGS_CHANGE,
   STORAGE_USE,
   TOKEN_DETAILS,
   TOKEN_LIST,
   TOKEN_STATUS,
 } from "#discovery-api/messages/response-schemas.ts";
-import type { ListChange, MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
+import type {
+  ListChange,
+  MemberChange,
+  SettingsChange,
+  TokenStatus,
+} from "#discovery-api/messages/token-status.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
@@ -40,12 +46,14 @@ import type {
   PurgeRequest,
   Registration,
   RestoredToken,
+  SettingsEdit,
   TokenFilters,
   WaitOptions,
 } from "./client-types.ts";
 import {
   buildIdempotencyHeader,
   buildListRequest,
+  checkSignedOptions,
   getServerSettingName,
   parseAdminResponse,
   parseEditResponse,
@@ -63,7 +71,7 @@ import {
   toServiceError,
   withRateLimitRetry,
 } from "./http/token-service.ts";
-import { extractToken, parseTokenUrl } from "./http/token-url.ts";
+import { extractToken, parseTokenUrl, toEditPath } from "./http/token-url.ts";
 import { formatMemberValue, readMemberValue } from "./registration/initial-cluster.ts";
 import { assertOpenToken, formatJoinUrl, isJoinUrl, readJoinUrl, toPageUrl } from "./signed/join-url.ts";
 import {
@@ -277,6 +285,22 @@ export class DiscoveryClient {
     return this.#edit(name, { ...buildListRequest(list), path: "members" }, LIST_CHANGE, options);
   }
 
+  /** Changes the settings of an open token or a DNS token. If it has an owner key, it needs that key or an admin key. */
+  setSettings(name: string, settings: SettingsEdit, options: CallOptions = {}): Promise<SettingsChange> {
+    return this.#edit(name, { method: "PATCH", query: toTokenQuery(settings) }, SETTINGS_CHANGE, options);
+  }
+
+  /** Gives an open token or a DNS token an owner key, and returns that key. It needs an admin key. */
+  async issueOwnerKey(
+    name: string,
+    options: CallOptions & { readonly replace?: boolean } = {},
+  ): Promise<string> {
+    const request = { method: "POST", path: "owner-keys", query: { replace: options.replace } } as const;
+    const response = await this.#sendToToken(name, request, options);
+    parseAdminResponse(this.#server, response, TOKEN_DETAILS);
+    return response.headers["x-quorate-owner-key"] ?? "";
+  }
+
   /**
    * Puts back a DNS token that the service has lost, so that its cluster gets its DNS names back. It needs an admin key,
    * and never replaces a live token.
@@ -337,27 +361,8 @@ export class DiscoveryClient {
   }
 
   async #createSigned(token: NewToken, signal: AbortSignal | undefined): Promise<CreatedToken> {
-    const {
-      size,
-      members = [],
-      label,
-      domain,
-      clientPort,
-      srvName,
-      foundingWindowMs = FOUNDING_WINDOW_MS,
-    } = token;
-    if (members.length > 0)
-      throw new UsageError(
-        "a signed token cannot list members in advance, because each machine signs its own registration",
-        { advice: "leave them out, or create a DNS token, which is not signed" },
-      );
-    if (token.clientScheme !== undefined)
-      throw new UsageError(
-        "a signed token takes no client scheme, because its cluster reports its client URLs",
-        {
-          advice: "leave it out",
-        },
-      );
+    const { size, label, domain, clientPort, srvName, foundingWindowMs = FOUNDING_WINDOW_MS } = token;
+    checkSignedOptions(token);
     const key = new TokenKey();
     const url = `${this.#server.replace(/\/+$/, "")}/${key.token}`;
     const signed = new SignedToken(
@@ -416,8 +421,9 @@ export class DiscoveryClient {
     return parseAdminResponse(this.#server, response, TOKEN_DETAILS, code);
   }
 
+  /** @param request Its path is the folder of the admin API, which is `tokens` by default. */
   async #sendToToken(name: string, request: ServiceRequest, options: CallOptions): Promise<HttpResponse> {
-    const path = `admin/tokens/${encodeURIComponent(await this.#resolve(name, options))}`;
+    const path = `admin/${request.path ?? "tokens"}/${encodeURIComponent(await this.#resolve(name, options))}`;
     return send({ ...this.#service, signal: options.signal }, { ...request, path, redirect: "manual" });
   }
 
@@ -439,7 +445,7 @@ export class DiscoveryClient {
 
   /** @param request Its path is relative to the token. */
   async #edit<T>(name: string, request: ServiceRequest, schema: Schema<T>, options: CallOptions): Promise<T> {
-    const path = `${encodeURIComponent(await this.#resolve(name, options))}/${request.path}`;
+    const path = toEditPath(await this.#resolve(name, options), request.path);
     const service = withRateLimitRetry({ ...this.#service, signal: options.signal });
     const response = await send(service, { ...request, path, redirect: "manual" });
     return parseEditResponse(this.#server, response, schema, service.key !== undefined);

@@ -145,6 +145,11 @@ export const SETTING_CHANGE = defineObject<status.SettingChange>({
   to: describeOptional(TEXT, "the new value; absent if it is the default"),
 });
 
+export const SETTINGS_CHANGE = defineObject<status.SettingsChange>({
+  settings: describe(v.array(SETTING_CHANGE), "the settings that have changed"),
+  warnings: describe(v.array(TEXT), "risky settings"),
+});
+
 export const LIST_CHANGE = defineObject<status.ListChange>({
   changed: describe(BOOLEAN, "false if the token already had these members and settings"),
   members: describe(v.array(MEMBER_CHANGE), "the members that were removed, moved and added, in this order"),

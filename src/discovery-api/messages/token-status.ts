@@ -109,6 +109,12 @@ export interface SettingChange {
   readonly to?: string | undefined;
 }
 
+/** The response to changing a token's settings. */
+export interface SettingsChange {
+  readonly settings: readonly SettingChange[];
+  readonly warnings: readonly string[];
+}
+
 /** The response to replacing the list of a DNS token. */
 export interface ListChange {
   readonly changed: boolean;

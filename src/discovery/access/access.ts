@@ -33,6 +33,13 @@ export interface KeyEvents {
   keyRejected(caller: Caller, reason: string): void;
 }
 
+/** Only the hash may be stored. */
+export interface OwnerKey {
+  readonly key: string;
+  readonly hash: string;
+}
+
+export const ASK_FOR_OWNER_KEY = "ask the operator to run `quorate token issue-key`";
 export const SEND_KEY = "send it as `Authorization: Bearer KEY`";
 
 /**
@@ -156,18 +163,16 @@ export class Access {
     return { from, authorize };
   }
 
-  /** Returns the owner key for a new token, if the service issues them. Only the hash may be stored. */
-  generateOwnerKey(derived?: string): { readonly key: string; readonly hash: string } | undefined {
-    if (!this.#requiresOwnerKey) return undefined;
-    const key = derived ?? generateKey();
-    return { key, hash: hashKey(key).toString("hex") };
+  /** Returns the owner key for a new token. Unless the service requires one, the creator must ask, because it locks edits by URL. */
+  offerOwnerKey(isWanted: boolean | undefined, derived?: string): OwnerKey | undefined {
+    return isWanted === true || this.#requiresOwnerKey ? createOwnerKey(derived) : undefined;
   }
 
   #checkOwnerKey(hash: string | undefined, key: string | undefined): void {
     if (hash === undefined) {
       if (this.#requiresOwnerKey)
         rejectRequest("key_required", "this token has no owner key, so this request needs an admin key", {
-          advice: "ask the operator",
+          advice: ASK_FOR_OWNER_KEY,
         });
     } else if (!isOwnerKey(hash, key))
       rejectRequest(
@@ -246,6 +251,10 @@ export function parseAuthorizationKey(authorization: string | undefined): string
   if (scheme?.toLowerCase() === "bearer") return parseKeyField(value);
   const pair = Buffer.from(value, "base64").toString();
   return pair.slice(pair.indexOf(":") + 1) || pair.slice(0, -1);
+}
+
+export function createOwnerKey(key = generateKey()): OwnerKey {
+  return { key, hash: hashKey(key).toString("hex") };
 }
 
 export function isOwnerKey(hash: string | undefined, key: string | undefined): boolean {

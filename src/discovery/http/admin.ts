@@ -9,6 +9,7 @@ import {
   type TokenList,
 } from "#discovery-api/messages/admin-api.ts";
 import { boolean, integer, text } from "#lib/flags/flags.ts";
+import { createOwnerKey } from "../access/access.ts";
 import { EXTENSION, PURGE_FILTERS, TOKEN_FILTERS, withoutDefault } from "../rules/admin-parameters.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
@@ -45,6 +46,9 @@ export const LIST_PARAMETERS = defineFromFlags({
   cursor: CURSOR,
 });
 export const EXTEND_PARAMETERS = defineFromFlags({ extend: EXTENSION });
+export const OWNER_KEY_PARAMETERS = defineFromFlags({
+  replace: boolean("replace the token's owner key, which then stops working"),
+});
 export const STORAGE_PARAMETERS = defineFromFlags({
   limit: integer("maximum number of networks", 100, 1, NETWORKS_MAX),
 });
@@ -68,6 +72,8 @@ export function adminRoutes(services: HttpServices): App {
     .patch(requireKey, (c) => extendToken(services, c))
     .delete(requireKey, (c) => deleteToken(services, c))
     .all(allowOnly("GET, PUT, PATCH, DELETE, HEAD"))
+    .post("/owner-keys/:token{.+}", requireKey, (c) => issueOwnerKey(services, c))
+    .all(allowOnly("POST"))
     .get("/storage", requireKey, (c) => showStorage(services, c))
     .all(allowOnly("GET, HEAD"))
     .post("/storage/purge", requireKey, (c) => purgeTokens(services, c))
@@ -103,11 +109,19 @@ async function restoreToken(services: HttpServices, c: HttpContext): Promise<Res
       "only a DNS token can be restored",
       "expected the 32 hex digits at the end of its URL",
     );
-  const owner = services.access.generateOwnerKey();
-  const request = { ...readCreateRequest(c), caller: c.get("caller"), ownerKeyHash: owner?.hash };
+  const { wantsOwnerKey, ...list } = readCreateRequest(c);
+  const owner = services.access.offerOwnerKey(wantsOwnerKey);
+  const request = { ...list, caller: c.get("caller"), ownerKeyHash: owner?.hash };
   const cluster = await services.discovery.restore(token, request);
   const hasNewKey = owner !== undefined && owner.hash === cluster.ownerKeyHash;
   return respond(buildDetails(services, c, cluster), 201, hasNewKey ? { [OWNER_KEY_HEADER]: owner.key } : {});
+}
+
+async function issueOwnerKey(services: HttpServices, c: HttpContext): Promise<Response> {
+  const { replace } = parseParameters(OWNER_KEY_PARAMETERS, getAllParameters(c));
+  const { key, hash } = createOwnerKey();
+  const cluster = await services.discovery.edits.setOwnerKey(getToken(c), hash, replace, c.get("caller"));
+  return respond(buildDetails(services, c, cluster), 201, { [OWNER_KEY_HEADER]: key });
 }
 
 async function extendToken(services: HttpServices, c: HttpContext): Promise<Response> {

@@ -20,7 +20,14 @@ import {
   wantsPage,
 } from "./context.ts";
 import { serveOwnKeyPoll } from "./long-poll.ts";
-import { defineBoolean, getQueryParameters, parseEtcdParameters, requireDecodedPath } from "./parameters.ts";
+import { setSettings } from "./owner-edits.ts";
+import {
+  defineBoolean,
+  getQueryParameters,
+  OWNER_KEY_PARAMETER,
+  parseEtcdParameters,
+  requireDecodedPath,
+} from "./parameters.ts";
 import { KEYS_ROOT } from "./paths.ts";
 import { V2Rejection, v2Response } from "./responses.ts";
 import {
@@ -80,6 +87,9 @@ export function customTokenRoutes(services: HttpServices, pages: BrowserPages): 
       if (key === "_config" || key === "_config/size") return rejectSizeChange(c);
       return deleteMember(services, c, key);
     })
+    .patch(async (c) =>
+      (await selectExistingKey(c)).key === "" ? setSettings(services, c) : rejectOtherMethod(c),
+    )
     .all(async (c) => {
       if (c.req.method !== "OPTIONS") await selectExistingKey(c);
       return rejectOtherMethod(c);
@@ -105,6 +115,7 @@ export const CUSTOM_SIZE_PARAMETERS = v.object({
     v.transform(Number),
   ),
   label: TOKEN_SETTINGS.entries.label,
+  "owner-key": OWNER_KEY_PARAMETER,
   prevExist: defineBoolean("whether the token must exist already, or must not"),
 });
 
@@ -113,7 +124,8 @@ async function createCustomToken(
   c: HttpContext,
 ): Promise<Response> {
   const { token, credentials } = c.var;
-  const { value, label, prevExist } = parseEtcdParameters(CUSTOM_SIZE_PARAMETERS, getPutParameters(c));
+  const given = parseEtcdParameters(CUSTOM_SIZE_PARAMETERS, getPutParameters(c));
+  const { value, label, prevExist } = given;
   rateLimit.admit(credentials.from, access.isStrongCreator(credentials.key));
   const caller = access.authenticateCreator(credentials, SEND_KEY);
   if (prevExist !== undefined) {
@@ -121,7 +133,7 @@ async function createCustomToken(
     if (exists !== prevExist)
       throw new V2Rejection(exists ? "alreadyExists" : "keyNotFound", `/${token}/_config/size`);
   }
-  const owner = access.generateOwnerKey();
+  const owner = access.offerOwnerKey(given["owner-key"]);
   const request = { size: value, caller, settings: { label }, ownerKeyHash: owner?.hash };
   const { cluster, created, index } = await discovery.createCustom(token, request);
   const headers = created && owner !== undefined ? { [OWNER_KEY_HEADER]: owner.key } : undefined;

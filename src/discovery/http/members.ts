@@ -10,7 +10,6 @@ import { RefusedError } from "#lib/errors.ts";
 import type { RequestCredentials } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
 import type { Token } from "../rules/cluster.ts";
-import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { requireEditable } from "../rules/dns-token.ts";
 import type { Caller, MemberEdit } from "../rules/requests.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
@@ -27,8 +26,8 @@ import { describeChange, listOverallSteps } from "./edit-steps.ts";
 import { toV2Rejection } from "./error-response.ts";
 import { allowOnly } from "./middleware.ts";
 import { readCreateRequest } from "./new.ts";
+import { admitEdit, respondToEdit } from "./owner-edits.ts";
 import { getAllParameters, getFormParameters, parseParameters, requireDecodedPath } from "./parameters.ts";
-import { JSON_TYPE, NO_STORE } from "./responses.ts";
 
 const EXPECTED_URL = "give the member's peer URL, such as url=http://10.0.1.13:2380";
 
@@ -51,14 +50,14 @@ export function dnsMemberRoutes(services: HttpServices, pages: BrowserPages): Ap
         return pages.serveEditResult(c, toV2Rejection(services, c, error));
       }
     })
-    .put("/", async (c) => respond(c, await replaceList(services, c)))
+    .put("/", async (c) => respondToEdit(c, await replaceList(services, c)))
     .all(allowOnly("PUT, POST"))
     .on(["PUT", "DELETE"], "/:name", async (c) => {
       requireDecodedPath(c);
       const name = c.req.param("name");
       const peerUrl = c.req.method === "PUT" ? parseUrl(getAllParameters(c)) : undefined;
       const result = await applyEdit(services, c, c.get("credentials"), { name, peerUrl });
-      return respond(c, result, result.change === "added" ? 201 : 200);
+      return respondToEdit(c, result, result.change === "added" ? 201 : 200);
     })
     .all(allowOnly("PUT, DELETE"));
 }
@@ -110,26 +109,14 @@ async function replaceList(services: HttpServices, c: HttpContext): Promise<List
   };
 }
 
-/** Applies `--rate-limit`, and identifies the client that wants to edit the token. */
+/** Identifies the client that wants to edit the list. */
 async function admitOwner(
-  { access, discovery, rateLimit }: HttpServices,
+  services: HttpServices,
   c: HttpContext,
   credentials: RequestCredentials,
 ): Promise<Caller> {
-  // Like a new token, each edit costs a write, and a transfer to every secondary.
-  rateLimit.admit(credentials.from, access.isStrongCreator(credentials.key));
-  const token = c.req.param("token") as Token;
-  c.set("token", token);
-  const found = await discovery.tokens.find(token);
-  if (found.type !== "live") return rejectMissingToken(found.tombstone);
+  c.set("token", c.req.param("token") as Token);
   // Do not ask for a key that would not help.
-  requireEditable(found.cluster);
-  return access.authenticateOwner(credentials, found.cluster);
-}
-
-function respond(c: HttpContext, result: MemberChange | ListChange, status: 200 | 201 = 200): Response {
-  return c.body(`${JSON.stringify(result, undefined, 2)}\n`, status, {
-    "Content-Type": JSON_TYPE,
-    ...NO_STORE,
-  });
+  const cluster = requireEditable(await admitEdit(services, c, credentials));
+  return services.access.authenticateOwner(credentials, cluster);
 }

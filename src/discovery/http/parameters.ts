@@ -171,6 +171,10 @@ export function defineBoolean(description: string) {
   );
 }
 
+export const OWNER_KEY_PARAMETER = defineBoolean(
+  "whether a new token gets an owner key, without which it can then no longer be edited or deleted; by default only with --require-owner-key",
+);
+
 /** A parameter whose value does not matter, so `?status` equals `?status=true`. */
 export function defineSwitch(description: string) {
   return v.optional(
@@ -242,7 +246,7 @@ export const SETTING_PARAMETERS = Object.fromEntries(
 
 /** The result only has the settings that the request names. An empty one is present, with the value undefined. */
 export function toSettings(parsed: Readonly<Record<string, unknown>>, given: URLSearchParams): TokenSettings {
-  const named = NAMED_SETTINGS.filter(({ parameter }) => given.has(parameter));
+  const named = NAMED_SETTINGS.filter(({ parameter }) => parameter in parsed && given.has(parameter));
   return Object.fromEntries(named.map(({ field, parameter }) => [field, parsed[parameter]]));
 }
 

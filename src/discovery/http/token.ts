@@ -23,6 +23,7 @@ import type { BrowserPages } from "./browser/pages.ts";
 import type { App, HttpContext, HttpEnv, HttpHandler, HttpServices } from "./context.ts";
 import { serveOwnKeyPoll, servePoll } from "./long-poll.ts";
 import { allowOnly } from "./middleware.ts";
+import { setSettings } from "./owner-edits.ts";
 import {
   defineBoolean,
   defineSwitch,
@@ -47,7 +48,7 @@ import {
   type V2Node,
 } from "./v2-node.ts";
 
-export const rejectOtherMethod: HttpHandler = allowOnly("GET, PUT, DELETE, HEAD");
+export const rejectOtherMethod: HttpHandler = allowOnly("GET, PUT, PATCH, DELETE, HEAD");
 
 export function tokenRoutes(services: HttpServices, pages: BrowserPages): App {
   return new Hono<HttpEnv>()
@@ -59,6 +60,7 @@ export function tokenRoutes(services: HttpServices, pages: BrowserPages): App {
     .get("/", (c) => readToken(services, c, pages))
     .put("/", rejectDirectoryWrite)
     .post("/", (c, next) => (getQueryParameters(c).has("signed") ? acceptSignedMessage(services, c) : next()))
+    .patch("/", (c) => setSettings(services, c))
     .delete("/", (c) => deleteToken(services, c))
     .get("/_config", (c) => readConfig(services, c, configNode))
     .get("/_config/size", (c) => readConfig(services, c, sizeNode))

@@ -1,11 +1,12 @@
 /** Checks a token's settings. Key names have the same syntax as labels, because both appear unquoted in tables. Pure. */
 
+import type { SettingChange } from "#discovery-api/messages/token-status.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { DnsCluster, OpenCluster } from "./cluster.ts";
 import { checkDomain, normalizeDomain } from "./domain-name.ts";
 import { rejectRequest } from "./rejection.ts";
 import type { Rules } from "./rule-inputs.ts";
-import type { TokenSettings } from "./settings.ts";
+import { type TokenSettings, toParameterName } from "./settings.ts";
 
 export const LABEL_SYNTAX = "up to 63 letters, digits and . _ / -, starting with a letter or digit";
 
@@ -28,6 +29,17 @@ export function checkSettings({ allowedDomains }: Rules, given: TokenSettings): 
 export function withSettings<C extends OpenCluster | DnsCluster>(cluster: C, settings: TokenSettings): C {
   const isTurnedOff = settings.follow === false && cluster.settings.follow !== false;
   return { ...cluster, settings, observation: isTurnedOff ? undefined : cluster.observation };
+}
+
+export function compareSettings(before: TokenSettings, after: TokenSettings): SettingChange[] {
+  const fields = Object.keys(after) as (keyof TokenSettings)[];
+  return fields
+    .filter((field) => before[field] !== after[field])
+    .map((field) => ({
+      name: toParameterName(field),
+      from: before[field]?.toString(),
+      to: after[field]?.toString(),
+    }));
 }
 
 /** Whether a request's `domain`, in any spelling, is the stored one. */

@@ -33,6 +33,7 @@ export type TokenEvent =
   | "member moved"
   | "member removed"
   | "setting changed"
+  | "owner key issued"
   | "member deleted"
   | "token deleted"
   | "tokens purged"

@@ -40,6 +40,7 @@ const STATUSES = {
   too_many_removals: ["readOnly", Code.failedPrecondition],
   dns_only: ["readOnly", Code.failedPrecondition],
   not_editable: ["readOnly", Code.failedPrecondition],
+  owner_key_exists: ["conflict", Code.alreadyExists],
   signed_only: ["readOnly", Code.permissionDenied],
   bad_signature: ["readOnly", Code.permissionDenied],
   wrong_clock: ["invalidField", Code.invalidArgument],

@@ -34,6 +34,8 @@ test("the routes are exactly the operations and pages in scripts/reference/opena
 test("a route for all methods serves none that is missing from /openapi.json", async () => {
   const { app, createToken } = await openHarness();
   const token = (await createToken()).slice(1);
+  // Otherwise, the path of its member `a` would be that of an unknown custom token.
+  await app.request("/v2/keys/a/_config/size?value=3", { method: "PUT" });
   const served: string[] = [];
   for (const [path, described] of Map.groupBy(operations, (it) => it.path))
     for (const method of ["GET", "PUT", "POST", "PATCH", "DELETE"]) {

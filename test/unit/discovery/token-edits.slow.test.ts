@@ -95,6 +95,14 @@ const extendsByAnHour = (extend: Edit["send"]): Edit => ({
   leaves: "no token",
 });
 
+const setsPort = (given: TokenKind): Edit => ({
+  does: `sets the client port of the ${given} token`,
+  given,
+  send: (token) => token.send("PATCH", token.path, "client-port=4001"),
+  leaves: [1, 2],
+  status: { client_port: 4001 },
+});
+
 const SIGNED_EDITS: Record<Purpose, Edit[]> = {
   descriptor: [
     { does: "creates a signed token", send: (token) => token.sign(descriptor(Date.now())), leaves: [] },
@@ -143,6 +151,7 @@ const EDITS: Record<string, Edit[]> = {
   "POST /new": creates("POST"),
   "POST /:token": Object.values(SIGNED_EDITS).flat(),
   "DELETE /:token": deletes(["open", "DNS"], (token) => token.send("DELETE", token.path)),
+  "PATCH /:token": [setsPort("open"), setsPort("DNS")],
   "GET /:token/:member": [confirms("open")],
   "PUT /:token/:member": [registers("open")],
   "DELETE /:token/:member": [unregisters("open")],
@@ -185,6 +194,7 @@ const EDITS: Record<string, Edit[]> = {
     },
     registers("custom"),
   ],
+  "PATCH /v2/keys/*": [setsPort("custom")],
   "DELETE /v2/keys/*": [
     unregisters("custom"),
     ...deletes(["custom"], (token) => token.send("DELETE", `${token.path}?recursive=true`)),
@@ -219,6 +229,14 @@ const EDITS: Record<string, Edit[]> = {
   "DELETE /admin/tokens/:token": deletes(["DNS", "custom", "signed"], (token) =>
     token.send("DELETE", `/admin/tokens/${token.name}`),
   ),
+  "POST /admin/owner-keys/:token": [
+    {
+      does: "issues an owner key",
+      given: "DNS",
+      send: (token) => token.send("POST", `/admin/owner-keys/${token.name}`),
+      leaves: [1, 2],
+    },
+  ],
   "POST /admin/storage/purge": deletes(["DNS"], (token) =>
     token.send("POST", "/admin/storage/purge", `${PURGE}&confirm=true`),
   ),

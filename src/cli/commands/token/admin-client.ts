@@ -25,7 +25,32 @@ export function createAdminClient(values: ServiceValues, given: ReadonlySet<stri
   return createServiceClient(values, installed, true);
 }
 
+/** An operator may have got the URL from a stranger, so a key only goes to `--server` or to the installed service. */
+export function chooseClient(
+  token: string,
+  values: ServiceValues,
+  given: ReadonlySet<string>,
+): DiscoveryClient {
+  if (given.has("server")) return createServiceClient(values);
+  const server = /^(https?:\/\/.+?)\/(?:v2\/keys\/.+|[0-9a-f]+\/*)$/.exec(token)?.[1];
+  if (server === undefined || findReadableService(given) !== undefined)
+    return createAdminClient(values, given);
+  if (values.accessKeyFile === "" || server === values.server)
+    return createServiceClient({ ...values, server });
+  throw new UsageError("the key in --access-key-file is only sent to --server", {
+    advice: `if it is a key for that service, add --server ${server}`,
+  });
+}
+
 export function print({ json }: { readonly json: boolean }, value: unknown, text: string): void {
   const lines = json ? JSON.stringify(value, undefined, 2).split("\n").map(toPrintable) : [text];
   process.stdout.write(`${lines.join("\n")}\n`);
+}
+
+export function printLines(
+  output: { readonly json: boolean },
+  result: unknown,
+  lines: readonly string[],
+): void {
+  print(output, result, lines.map(toPrintable).join("\n"));
 }

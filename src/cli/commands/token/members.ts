@@ -3,18 +3,15 @@ import { defineCommand, printNote } from "#cli/support/command.ts";
 import {
   CLIENT_SCHEME_FLAG,
   createServiceClient,
-  findReadableService,
   SERVICE_FLAGS,
   SETTING_FLAGS,
-  type ServiceValues,
 } from "#cli/support/service-flags.ts";
 import type { MemberList } from "#discovery-api/client/client-types.ts";
-import type { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import type { ListChange, MemberChange } from "#discovery-api/messages/token-status.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
-import { toPrintable } from "#lib/terminal/printable.ts";
-import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
+import { COMMON_FLAGS, chooseClient, createAdminClient, printLines } from "./admin-client.ts";
+import { formatSettingChange } from "./text.ts";
 
 const FLAGS = { Output: { json: boolean("print JSON") }, ...SERVICE_FLAGS };
 const LIST_FLAGS = { ...SETTING_FLAGS, "client-scheme": CLIENT_SCHEME_FLAG };
@@ -169,26 +166,9 @@ function readMemberList(
   };
 }
 
-/** An operator may have got the URL from a stranger, so a key only goes to `--server` or to the installed service. */
-function chooseClient(token: string, values: ServiceValues, given: ReadonlySet<string>): DiscoveryClient {
-  if (given.has("server")) return createServiceClient(values);
-  const server = /^(https?:\/\/.+)\/[0-9a-f]+\/*$/.exec(token)?.[1];
-  if (server === undefined || findReadableService(given) !== undefined)
-    return createAdminClient(values, given);
-  if (values.accessKeyFile === "" || server === values.server)
-    return createServiceClient({ ...values, server });
-  throw new UsageError("the key in --access-key-file is only sent to --server", {
-    advice: `if it is a key for that service, add --server ${server}`,
-  });
-}
-
 function printChange(output: { readonly json: boolean }, result: MemberChange): void {
   for (const warning of result.warnings ?? []) printNote(`warning: ${warning}`);
   printLines(output, result, formatMemberChange(result));
-}
-
-function printLines(output: { readonly json: boolean }, result: unknown, lines: readonly string[]): void {
-  print(output, result, lines.map(toPrintable).join("\n"));
 }
 
 function formatMemberChange({ name, change, published_url, steps }: MemberChange): string[] {
@@ -199,9 +179,7 @@ function formatListChange({ changed, members, settings, steps }: ListChange): st
   if (!changed) return ["The token already has these members and settings"];
   return [
     ...members.flatMap(formatMemberChange),
-    ...settings.map(
-      ({ name, from = "the default", to = "the default" }) => `Setting ${name} changed from ${from} to ${to}`,
-    ),
+    ...settings.map(formatSettingChange),
     ...(steps.length === 0 ? [] : ["For the whole cluster:", ...formatSteps(steps)]),
   ];
 }

@@ -1,6 +1,7 @@
 /** Formats the output of `quorate token` for people. */
 
 import type { TokenDetails, TokenSummary } from "#discovery-api/messages/admin-api.ts";
+import type { SettingChange } from "#discovery-api/messages/token-status.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
@@ -103,4 +104,12 @@ export function formatEscapedTable(rows: readonly (readonly (string | undefined)
 function formatRoughDuration(ms: number): string {
   const [unit, length] = UNITS.find(([, each]) => ms >= 2 * each) ?? ["s", 1000];
   return `${Math.max(0, Math.round(ms / length))}${unit}`;
+}
+
+export function formatSettingChange({
+  name,
+  from = "the default",
+  to = "the default",
+}: SettingChange): string {
+  return `Setting ${name} changed from ${from} to ${to}`;
 }

@@ -17,6 +17,7 @@ import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
 import { removeMember, restore, setMember, setMembers, zone } from "./members.ts";
+import { issueKey, set } from "./settings.ts";
 import { networks, purge } from "./storage.ts";
 import { formatTokenDetails, formatTokenList } from "./text.ts";
 
@@ -25,9 +26,9 @@ const HELP = `quorate token: list, show, edit, extend and delete discovery token
 Usage: quorate token COMMAND [FLAGS]
 
 These commands need an admin key, except that a join URL is enough for \`delete\`, a token's URL is
-enough for \`zone\`, and the owner of a DNS token can edit its members. On the server, run them with
-sudo, and they find the installed service and its admin key. From another machine, set --server, and
-set --access-key-file to a file with one of the service's admin keys.
+enough for \`zone\`, and a token's owner can change its settings and members. On the server, run them
+with sudo, and they find the installed service and its admin key. From another machine, set --server,
+and set --access-key-file to a file with one of the service's admin keys.
 
 To create a token, use \`quorate new\`. To change the size of a cluster, use \`quorate resize\`.
 `;
@@ -149,6 +150,8 @@ export const token = defineCommandGroup("token", HELP, {
   list,
   show,
   extend,
+  set,
+  "issue-key": issueKey,
   "set-member": setMember,
   "set-members": setMembers,
   "remove-member": removeMember,

@@ -28,6 +28,8 @@ export function toTokenQuery(token: Omit<NewToken, "size">): ServiceQuery {
     "client-port": token.clientPort === 0 ? "" : token.clientPort,
     "client-scheme": token.clientScheme,
     "srv-name": token.srvName,
+    follow: token.follow,
+    "owner-key": token.ownerKey || undefined,
   };
 }
 
@@ -41,6 +43,22 @@ export function buildListRequest(list: MemberList): ServiceRequest {
     headers: { "content-type": "application/x-www-form-urlencoded" },
     body: String(form),
   };
+}
+
+/** @throws UsageError for an option that only the other kinds of token take. */
+export function checkSignedOptions({ members = [], clientScheme, follow, ownerKey }: NewToken): void {
+  if (members.length > 0)
+    throw new UsageError(
+      "a signed token cannot list members in advance, because each machine signs its own registration",
+      { advice: "leave them out, or create a DNS token, which is not signed" },
+    );
+  const reject = (problem: string): never => {
+    throw new UsageError(`a signed token ${problem}`, { advice: "leave it out" });
+  };
+  if (clientScheme !== undefined)
+    reject("takes no client scheme, because its cluster reports its client URLs");
+  if (follow !== undefined) reject("takes no follow setting, because the service never looks at its cluster");
+  if (ownerKey === true) reject("has no owner key, because its secret does that job");
 }
 
 export function buildIdempotencyHeader({ idempotencyKey: key, signed }: NewToken): Record<string, string> {
@@ -99,7 +117,7 @@ export function parseEditResponse<T>(
     );
   if (status >= 500 || (status >= 400 && result === undefined)) throw toServiceError(response);
   throw new RefusedError("not_a_service", `${server} cannot edit this token (status ${status})`, {
-    advice: "check that it is a DNS token, and that the service is quorate",
+    advice: "check the token's URL, and that the service is quorate and no older than this program",
   });
 }
 

@@ -41,6 +41,12 @@ export function buildTokenUrl(server: string, token: string, folder = ""): URL {
   );
 }
 
+/** Returns the path of a token, or of `below` in it, relative to the service's URL. A custom token's slashes are escaped. */
+export function toEditPath(token: string, below?: string): string {
+  const folder = /^(?:[0-9a-f]{8}){4,6}$/.test(token) ? "" : "v2/keys/";
+  return `${folder}${encodeURIComponent(token)}${below === undefined ? "" : `/${below}`}`;
+}
+
 /** The inverse of `buildTokenUrl`. Text that is not a URL is returned unchanged. */
 export function extractToken(text: string): string {
   if (!/^https?:\/\//.test(text) || !ZonedUrl.canParse(text)) return text;

@@ -51,7 +51,7 @@ function findStateWarnings({ observation }: Followed): string[] {
     }[state],
     unlistedCount === undefined
       ? []
-      : `the cluster has ${plural(unlistedCount, "member")} that this token does not list, so DNS does not publish them; add them with \`quorate token add-member\``,
+      : `the cluster has ${plural(unlistedCount, "member")} that this token does not list, so DNS does not publish them; add them with \`quorate token set-member\``,
   ].flat();
 }
 
@@ -82,7 +82,7 @@ function findMemberWarnings(cluster: Followed): string[] {
       : `the client URLs of ${quoteNames(elsewhere)} are not on their peer hosts (${quoteUrls(elsewhere)}), so the client records cannot follow their ports; check that the records work, or set the port with ${SET_PORT}`,
     contradicting.length === 0
       ? []
-      : `the token's client-port or client-scheme decides the client records, but differs from the client URLs of ${quoteNames(contradicting)} (${quoteUrls(contradicting)}); unless that is intended, remove the setting with \`quorate token set\``,
+      : `the token's client-port or client-scheme decides the client records, but differs from the client URLs of ${quoteNames(contradicting)} (${quoteUrls(contradicting)}); unless that is intended, remove both with \`quorate token set --client-port=0 --client-scheme=\``,
   ].flat();
 }
 

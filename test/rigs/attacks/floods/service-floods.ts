@@ -92,6 +92,7 @@ const ROUTES: HttpTable = [
   ["PUT /admin/tokens/{listed}", { ...ADMIN, body: LISTED, rejection: 409 }],
   ["PATCH /admin/tokens/{token}?extend=1h", ADMIN],
   [`DELETE /admin/tokens/${NO_TOKEN}`, { ...ADMIN, rejection: 404 }],
+  [`POST /admin/owner-keys/${NO_TOKEN}`, { ...ADMIN, rejection: 404 }],
   ["GET /admin", { rejection: 401 }],
   ["GET /admin", { ...SESSION, variant: "overview" }],
   [
@@ -122,6 +123,7 @@ const ROUTES: HttpTable = [
   ["DELETE /{token}/_config", { rejection: 403 }],
   ["DELETE /{token}/_config/size", { rejection: 403 }],
   ["GET /v2/keys/none/{n}", { rejection: 404 }],
+  ["PATCH /v2/keys/none/{n}", { rejection: 404 }],
   ["DELETE /v2/keys/none/{n}", { rejection: 404 }],
   ["GET /{signed}?signed"],
   ["POST /{signed}?signed", { body: "{descriptor}", headers: { "Content-Type": "application/json" } }],
@@ -132,6 +134,7 @@ const ROUTES: HttpTable = [
   ["PUT /v2/keys/flood/{n}/_config/size", { body: "value=3" }],
   ["GET /{listed}", PAGE],
   ["GET /{listed}?zone=a{n}.example.org"],
+  ["PATCH /{listed}?client-scheme=http", ADMIN],
   ["PUT /{listed}/members", { ...ADMIN, body: `${LISTED}&member=m4=http://c{n}.test:2380` }],
   ["PUT /{listed}/members/m1", { ...ADMIN, body: "url=http://a{n}.test:2380" }],
   ["POST /{listed}/members", { body: `key=${ADMIN_KEY}&name=m2&url=http://b{n}.test:2380` }],

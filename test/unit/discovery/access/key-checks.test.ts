@@ -72,7 +72,7 @@ test.for([
 
 test("without any key files, anybody creates tokens, gets no owner key, and cannot change a protected token", () => {
   const access = open({ generatesAdminKey: true });
-  expect([access.authenticateCreator({ from, key: "any" }, ""), access.generateOwnerKey()]).toEqual([
+  expect([access.authenticateCreator({ from, key: "any" }, ""), access.offerOwnerKey(false)]).toEqual([
     { from },
     undefined,
   ]);

@@ -128,6 +128,8 @@ test("every described operation succeeds as described, and reads exactly its des
     for (const query of ["", "wait=true&waitIndex=1"])
       await send(200, `GET ${base}/{member}?${query}`, values);
     await send(200, `GET ${base}/_config/size`, values);
+    await send(200, `PATCH ${base}?client-port=4001`, values);
+    await send(400, `PATCH ${base}?client-port=x`, values);
     await send(200, `DELETE ${base}/{member}`, values);
     for (const id of [2, 3, 4]) await register(201, `${id}`, `m${id}=http://10.0.0.${id}:2380`);
     await register(412, "2", "m2=http://10.0.0.9:2380");
@@ -148,6 +150,8 @@ test("every described operation succeeds as described, and reads exactly its des
   await send(200, "POST /admin/storage/purge?label=a");
   await send(200, "GET /admin/tokens/{token}", values);
   await send(200, "PATCH /admin/tokens/{token}?extend=1h", values);
+  await send(409, "POST /admin/owner-keys/{token}", values);
+  await send(201, "POST /admin/owner-keys/{token}?replace=true", values);
   await send(200, "DELETE /admin/tokens/{token}", signed);
   await send(410, "GET /{token}?signed", signed);
   for (const base of ["/{token}", "/v2/keys/{path}"]) await send(200, `DELETE ${base}`, values);

@@ -308,12 +308,15 @@ test("unsupported methods get 405 with Allow and a JSON error", async () => {
     const response = await app.request(`${path}/abc`, { method });
     expect([response.status, response.headers.get("allow")]).toEqual([
       405,
-      "GET, PUT, DELETE, HEAD, OPTIONS",
+      "GET, PUT, PATCH, DELETE, HEAD, OPTIONS",
     ]);
     expect(await readJson(response)).toMatchObject({ errorCode: 0, message: "Method Not Allowed" });
   }
   const options = await app.request(path, { method: "OPTIONS" });
-  expect([options.status, options.headers.get("allow")]).toEqual([204, "GET, PUT, DELETE, HEAD, OPTIONS"]);
+  expect([options.status, options.headers.get("allow")]).toEqual([
+    204,
+    "GET, PUT, PATCH, DELETE, HEAD, OPTIONS",
+  ]);
 });
 
 test("an invalid, oversized or compressed body, or a badly escaped path, gets a JSON error", async () => {
