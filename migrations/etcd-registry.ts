@@ -90,6 +90,7 @@ async function stopOlderFrontEnds(link: StoreLink): Promise<void> {
   const changeOld = (change: (meta: RegistryMeta) => RegistryMeta): Promise<void> =>
     changeMeta(link, (meta) => (meta.format === CONVERTED_FORMAT ? meta : change(meta)));
   // A front end of 0.6 that cannot use its store keeps answering from its caches, but drops them when the base changes.
+  // Nothing makes it drop what it caches between the last base and the new format, so the upgrade guide says to stop it.
   for (const end = timers.now() + CLEAR_CACHES_MS; timers.now() < end; await backOff(timers))
     await changeOld((meta) => ({ ...meta, serialBase: meta.serialBase + 1 }));
   await changeOld((meta) => ({ ...meta, format: CONVERTED_FORMAT }));
@@ -167,7 +168,8 @@ async function read(link: StoreLink, query: RangeQuery): Promise<RangeResult> {
 async function changeMeta(link: StoreLink, change: (meta: RegistryMeta) => RegistryMeta): Promise<void> {
   for (;;) {
     const [pair] = (await read(link, { key: link.layout.meta })).pairs;
-    const before = parseMeta(pair);
+    // A missing key counts as the old format, because old front ends would reject the new base along with any other.
+    const before = { ...parseMeta(pair), ...(pair === undefined && { format: OLD_FORMAT }) };
     const after = change(before);
     if (after === before || (await swapMeta(link, pair, after))) return;
   }

@@ -82,6 +82,17 @@ test("older front ends get ten seconds to notice the new format before the first
   expect(Number(times.get("entry")) - Number(times.get("format 3"))).toBeGreaterThanOrEqual(10_000);
 });
 
+test.for([undefined, 1])(
+  "front ends of format 1 can read the serials that clear their caches, if meta has format %s",
+  async (format) => {
+    const site = new Site(format, 1);
+    const formats = new Set<number>();
+    site.etcd.listeners.add(() => void formats.add(site.meta.format));
+    await site.time.run(site.start());
+    expect([...formats]).toEqual([1, 3]);
+  },
+);
+
 test("whichever write of a conversion finds the store full, the next start finishes it", async () => {
   const finished: boolean[] = [];
   // The first twenty writes or so only raise the serial.
