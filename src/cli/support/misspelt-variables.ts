@@ -5,7 +5,7 @@
 import { UsageError } from "#lib/errors.ts";
 import { type FlagGroups, listFlagVariables, mergeFlagGroups } from "#lib/flags/flags.ts";
 import type { Environment, ParsedFlags } from "#lib/flags/parse.ts";
-import { suggestName } from "#lib/flags/suggest-name.ts";
+import { suggestFullName } from "#lib/flags/suggest-name.ts";
 
 /**
  * What the units in deploy/systemd set before they read the operator's files. These values count as defaults, because
@@ -45,9 +45,7 @@ export function checkSpelling(
   for (const name of unknown) {
     // Nothing is lost if the unit has already given the right variable the same value.
     const candidates = unset.filter((variable) => environment[variable] !== environment[name]);
-    const longer = candidates.filter((variable) => variable.startsWith(`${name}_`));
-    const question =
-      longer.length > 0 ? `did you mean ${longer.join(" or ")}?` : suggestName("", name, candidates);
+    const question = suggestFullName("", name, candidates);
     if (question !== undefined)
       throw new UsageError(`unknown variable ${name}`, { advice: `${question} Rename it, or remove it` });
   }

@@ -21,7 +21,7 @@ import {
   mergeFlagGroups,
   QUORATE_PREFIX,
 } from "./flags.ts";
-import { suggestName } from "./suggest-name.ts";
+import { suggestFullName } from "./suggest-name.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -136,7 +136,7 @@ function parseFlagArgument(argument: string, flags: FlagTable, dialect: Dialect)
   if (found !== undefined) return [{ ...found, text }];
   if (dialect.hasShortFlags && dashes === "-") return parseShortFlags(argument.slice(1), flags, dialect);
   if (name === "" || name.startsWith("-")) throw dialect.error({ type: "badSyntax", argument });
-  throw dialect.error({ type: "unknownFlag", name, hint: suggestName("--", name, Object.keys(flags)) });
+  throw dialect.error({ type: "unknownFlag", name, hint: suggestFullName("--", name, Object.keys(flags)) });
 }
 
 /** Finds a flag by its name, a former name or its alias. */

@@ -15,6 +15,13 @@ export function suggestName(prefix: string, name: string, known: Iterable<string
   return best === "" ? undefined : `did you mean ${prefix}${best}?`;
 }
 
+/** Like `suggestName`, but it prefers the known names whose first words are `name`, as `--max-size` for `--max`. */
+export function suggestFullName(prefix: string, name: string, known: readonly string[]): string | undefined {
+  const longer = known.filter((each) => each.startsWith(`${name}-`) || each.startsWith(`${name}_`));
+  if (longer.length === 0) return suggestName(prefix, name, known);
+  return `did you mean ${longer.map((each) => prefix + each).join(" or ")}?`;
+}
+
 /** Levenshtein distance of two short names. */
 function computeEditDistance(a: string, b: string): number {
   let previous = Array.from({ length: b.length + 1 }, (_value, index) => index);

@@ -146,6 +146,8 @@ describe("a usage error names the problem", () => {
     [["--no-such"], "unknown flag --no-such; --help lists the flags"],
     [["--max-sise=3"], "unknown flag --max-sise; did you mean --max-size?"],
     [["--maxsize=3"], "unknown flag --maxsize; did you mean --max-size?"],
+    [["--listen=x"], "unknown flag --listen; did you mean --listen-http?"],
+    [["--lis=x"], "unknown flag --lis; --help lists the flags"],
     [["--constructor"], "unknown flag --constructor; --help lists the flags"],
   ])("for the arguments %j", (argv, message) => {
     expect(getUsageError(argv)).toBe(message);
