@@ -5,7 +5,7 @@ const AFTER_SCHEME = /(quorate(?:\+\w+)?:\/\/)(?:[^\s@"]{1,200}(?=@)|[0-9a-f]{8}
 /** A secret whose scheme is wrong or cut off. */
 const BEFORE_HOST = /(?:(?<!\w)\w{49,}|(?<![0-9a-f])[0-9a-f]{16,})(?=@|%40)/gi;
 /** The secret in a join URL of the form `SERVER/TOKEN#SECRET`, even if it is damaged or cut off. */
-const AFTER_TOKEN = /(\/[0-9a-f]{48}(?:#|%23))[0-9a-f]{8}\w*/gi;
+const AFTER_TOKEN = /(\/[0-9a-f]{48}\/?(?:#|%23))[0-9a-f]{8}\w*/gi;
 /**
  * A secret on its own: a run of hex digits that is longer than a token. Folder names, such as those of Docker's
  * volumes, do not match.

@@ -79,4 +79,15 @@ describe("a join URL of the form SERVER/TOKEN#SECRET", () => {
       expect(hideUrlSecrets(`${url}#${damaged}`)).not.toContain("e5e5e5e5");
     },
   );
+
+  test.for([
+    ["no scheme", `${url.replace(/^\w+:\/\//, "")}#${secret}`],
+    ["an escaped #", `${url}%23${secret}`],
+    ["a slash before the #", `${url}/#${secret}`],
+  ] as const)("with %s gets an error that shows this form", ([, damaged]) => {
+    expect(() => readJoinUrl(damaged)).toThrow(
+      /^the join URL is damaged: it does not have the form http\[s\]:\/\/HOST\/TOKEN#SECRET; copy the whole URL again$/,
+    );
+    expect(revealsSecret(hideUrlSecrets(damaged), secret)).toBe(false);
+  });
 });
