@@ -15,6 +15,7 @@ import { prepareOutput } from "#cli/support/prepare-output.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
 import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
+import { CONVERTED_NOTE } from "#discovery/registry/copy/copy-registry.ts";
 import { recordBackup } from "#discovery/registry/record-backup.ts";
 import { collectServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
 import { backUpSqlite, INDEX_JUMP } from "#discovery/registry/sqlite/sqlite-backup.ts";
@@ -205,10 +206,10 @@ async function saveRegistry(
   const etcd = installed?.readOptions().etcd ?? readStoreOptions(values, given);
   const folder = installed?.readDataDir() ?? dataDir;
   const files = collectServiceFiles(folder);
+  const copy = etcd && (await copyBetween(etcd, { file, purpose: "backup" }, { isLive: true }, files));
+  if (copy?.wasConverted) printNote(CONVERTED_NOTE);
   const { clusters, members } =
-    etcd === undefined
-      ? await backUpSqlite(join(folder, REGISTRY_FILE), file, INDEX_JUMP, files)
-      : await copyBetween(etcd, { file, purpose: "backup" }, { isLive: true }, files);
+    copy?.inventory ?? (await backUpSqlite(join(folder, REGISTRY_FILE), file, INDEX_JUMP, files));
   const keys = files.length === 0 ? "" : `, ${plural(files.length, "private key file")}`;
   const record = (): Promise<unknown> =>
     recordBackup(etcd ?? join(folder, REGISTRY_FILE), time).catch((error: unknown) =>

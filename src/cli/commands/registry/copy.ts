@@ -10,6 +10,7 @@ import {
   type StoreAccessFlags,
 } from "#discovery/config/store-flags.ts";
 import { copyBetween, type RegistryAddress } from "#discovery/registry/copy/copy-between.ts";
+import { CONVERTED_NOTE } from "#discovery/registry/copy/copy-registry.ts";
 import {
   readPackedFiles,
   restoreServiceFiles,
@@ -91,7 +92,7 @@ export const copy = defineCommand({
       });
     const changes: string[] = [];
     const line = new ProgressLine(await openLiveLines(process.stderr));
-    const { summary } = await copyBetween(
+    const { inventory, wasConverted } = await copyBetween(
       source,
       target,
       {
@@ -106,7 +107,8 @@ export const copy = defineCommand({
       files,
     ).finally(() => line.end());
     if ("file" in target) changes.push(...unpackServiceFiles(target.file));
-    process.stdout.write(`Registry copied and verified: ${summary}\n`);
+    process.stdout.write(`Registry copied and verified: ${inventory.summary}\n`);
+    if (wasConverted) printNote(CONVERTED_NOTE);
     for (const change of changes) printNote(change);
     // Warn for any source in etcd, because we cannot detect an idle front end there.
     if (live || !("file" in source))

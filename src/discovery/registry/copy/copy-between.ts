@@ -6,7 +6,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { connectStore, type StoreUse } from "../etcd/connect-store.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
-import { type CopyOptions, copyRegistry, type Inventory } from "./copy-registry.ts";
+import { type CopyOptions, type CopyResult, copyRegistry } from "./copy-registry.ts";
 import { EtcdLocation, EtcdTarget, openEtcdSource } from "./etcd-copy.ts";
 import { openSqliteSource, SqliteTarget } from "./sqlite-copy.ts";
 
@@ -24,7 +24,7 @@ export async function copyBetween(
   to: RegistryAddress,
   options: Pick<CopyOptions, "isLive" | "onProgress" | "beforePublish">,
   files: readonly ServiceFile[] = [],
-): Promise<Inventory> {
+): Promise<CopyResult> {
   const keyspaces: Keyspace[] = [];
   const connect = async (etcd: EtcdStoreOptions, use: StoreUse): Promise<EtcdLocation> => {
     const keyspace = await connectStore(etcd, silentLogger, use);

@@ -30,6 +30,8 @@ export interface CopySource extends RegistryPosition {
   tokens(): AsyncIterable<CopiedToken> | Iterable<CopiedToken>;
   /** Whether the registry may have changes that `tokens` lacks. */
   isChanging(): Promise<boolean>;
+  /** Whether `tokens` had to be converted from an earlier format. Only known once they have all been read. */
+  hasOldFormat(): boolean;
   close?(): Promise<void>;
 }
 
@@ -59,14 +61,25 @@ export interface CopyOptions {
   readonly beforePublish?: () => void;
 }
 
+export interface CopyResult {
+  readonly inventory: Inventory;
+  /** Whether the source has an earlier format than the copy. */
+  readonly wasConverted: boolean;
+}
+
+/** What a command tells the operator if `wasConverted` is set, because the result is no use for a rollback. */
+export const CONVERTED_NOTE =
+  "the source has an old format and was left as it is, but the result has the new format, so older versions of quorate cannot open it";
+
 /** @throws RefusedError or EnvironmentError */
-export async function copyRegistry(options: CopyOptions): Promise<Inventory> {
+export async function copyRegistry(options: CopyOptions): Promise<CopyResult> {
   const source = await options.openSource();
   let target: CopyTarget | undefined;
   try {
     if (!options.isLive) await checkSourceIsIdle(source);
     target = await options.openTarget();
-    return await transfer(source, target, options);
+    const inventory = await transfer(source, target, options);
+    return { inventory, wasConverted: source.hasOldFormat() };
   } finally {
     await Promise.all([source.close?.(), target?.close?.()]);
   }

@@ -3,13 +3,15 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import Database from "better-sqlite3";
 import { getCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { needsConversion } from "#migrations/sqlite-registry.ts";
 import { CONVERTED_FORMAT } from "../sqlite/migrations.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
 import { backUpSqlite, finishBackup, isRegistryInUse } from "../sqlite/sqlite-backup.ts";
-import { PartialFile } from "../sqlite/sqlite-file.ts";
+import { PartialFile, withRegistryErrors } from "../sqlite/sqlite-file.ts";
 import { openSqliteRegistry, type SqliteRegistry } from "../sqlite/sqlite-registry.ts";
 import { type OnDamaged, type StoreChange, StoreError } from "../store.ts";
 import type { CopiedToken, CopySource, CopyTarget, RegistryPosition } from "./copy-registry.ts";
@@ -21,6 +23,7 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
     const snapshot = join(folder, "snapshot.db");
     await backUpSqlite(file, snapshot, 0);
     const wasServed = await isRegistryInUse(file);
+    const isOld = withRegistryErrors(file, () => hasOldFormat(snapshot));
     const store = await openSqliteRegistry(snapshot);
     const index = store.index;
     return {
@@ -30,11 +33,21 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
       indexFloor: index,
       tokens: () => readTokens(store, index, file),
       isChanging: async () => wasServed || (await isRegistryInUse(file)),
+      hasOldFormat: () => isOld,
       close: () => store.close(),
     };
   } finally {
     // Delete the snapshot now. The open file stays readable, and no tokens are left behind if the copy is killed.
     rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+function hasOldFormat(file: string): boolean {
+  const db = new Database(file, { fileMustExist: true });
+  try {
+    return needsConversion(db);
+  } finally {
+    db.close();
   }
 }
 

@@ -213,6 +213,7 @@ function createTombstoneSource(count: number, halfway?: () => Promise<unknown>):
     indexFloor: 6,
     tokens,
     isChanging: () => Promise.resolve(false),
+    hasOldFormat: () => false,
   };
 }
 
@@ -294,6 +295,6 @@ test("a registry copy rejects a changing source, or with --live copies it as it 
     "still in use",
   );
   expect(readdirSync(lab.dir)).toEqual([]);
-  expect((await transfer(source, await SqliteTarget.open(file, "registry"), true)).count).toBe(3);
+  expect((await transfer(source, await SqliteTarget.open(file, "registry"), true)).inventory.count).toBe(3);
   expect(existsSync(file)).toBe(true);
 });

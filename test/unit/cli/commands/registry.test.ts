@@ -17,6 +17,7 @@ import {
   startStore,
   writeSecretFile,
 } from "#test/unit/discovery/support/start-service.ts";
+import { oldEntry, writeOldSqlite } from "#test/unit/migrations/support/old-registry.ts";
 
 const ACME_FILES = ["acme/ca.test-dir/account.key", "acme/ca.test-dir/discovery.example.com.pem"];
 
@@ -103,6 +104,34 @@ test("a registry in etcd is backed up and restored with the keys of its front en
   const data = createTemporaryFolder();
   await runHere([...copy, `--keys-to=${data}`]);
   expect(readKeys(data)).toEqual(keys);
+});
+
+test("a copy or a backup says so if it has converted the tokens, and only then", async () => {
+  const store = await startStore();
+  for (const [key, value] of [oldEntry(1), ["updated", "[]"]])
+    expect(
+      await runHere(["ctl", `--endpoints=${store.url}`, "put", `/quorate/${key}`, `${value}`]),
+    ).toMatchObject({ code: 0 });
+  const folder = createTemporaryFolder();
+  const at = (name: string) => join(folder, name);
+  writeOldSqlite(at("registry.db"), 2);
+  const backup = ["backup", `--data-dir=${folder}`];
+  for (const [isConverted, ...args] of [
+    [true, "copy", `--from=${folder}`, `--to=${store.url}`, "--to-prefix=/new/"],
+    [true, "copy", `--from=${store.url}`, `--to=${at("a")}`],
+    [true, ...backup, ...store.flags, at("b.db")],
+    [true, ...backup, ...store.flags, `--to=${at("c")}`],
+    [false, ...backup, at("d.db")],
+    [false, ...backup, ...store.flags, "--store-prefix=/new/", at("e.db")],
+    [false, "copy", `--from=${at("a")}`, `--to=${at("f")}`],
+  ] as const) {
+    const { code, stderr } = await runHere(["registry", ...args]);
+    expect([args, code, stderr.includes("older versions of quorate cannot open")]).toEqual([
+      args,
+      0,
+      isConverted,
+    ]);
+  }
 });
 
 test("registry copy needs --live for a running service, follows the prefixes, and never overwrites a registry", async () => {
