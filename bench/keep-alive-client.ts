@@ -41,7 +41,15 @@ export class KeepAliveClient {
    * @param serviceUrl The front end to send the request to, if it differs from the discovery URL's.
    */
   register(discoveryUrl: string, member: number, serviceUrl = discoveryUrl): Promise<V2Response> {
-    const peerUrl = `http://10.0.0.${10 + member}:2380`;
+    return this.registerAt(discoveryUrl, member, `http://10.0.0.${10 + member}:2380`, serviceUrl);
+  }
+
+  registerAt(
+    discoveryUrl: string,
+    member: number,
+    peerUrl: string,
+    serviceUrl = discoveryUrl,
+  ): Promise<V2Response> {
     const body = new URLSearchParams({ value: `infra${member}=${peerUrl}` }).toString();
     const url = `${toFrontEndUrl(serviceUrl, discoveryUrl)}/${computeMemberId(peerUrl, discoveryUrl)}?prevExist=false`;
     return this.send("PUT", url, body);

@@ -15,6 +15,7 @@ import { saveOverview, saveSubject } from "./save.ts";
 import { findBaseline } from "./servers/checkout.ts";
 import { measureBootstraps } from "./subjects/bootstrap.ts";
 import { measureDns } from "./subjects/dns.ts";
+import { measureFollowing } from "./subjects/follow.ts";
 import { measureFootprint } from "./subjects/footprint.ts";
 import { measureNewOverEtcd } from "./subjects/front-ends.ts";
 import { measureKubernetes } from "./subjects/kubernetes.ts";
@@ -47,6 +48,7 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   "scale-out": { heading: "The cost of more front ends", measure: measureScaleOut },
   tokens: { heading: "Growth with tokens", measure: measureTokens, load: "h2load" },
   waiters: { heading: "Growth with waiting members", measure: measureWaiters },
+  follow: { heading: "Following live clusters", measure: measureFollowing },
   dns: { heading: "DNS", measure: measureDns, load: "dnsperf" },
   transfer: { heading: "Zone transfers", measure: measureTransfer, load: "h2load" },
   footprint: { heading: "Nodes at their start and at rest", measure: measureFootprint },

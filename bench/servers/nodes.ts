@@ -160,9 +160,9 @@ export async function findLeader(nodes: readonly Node[]): Promise<Node> {
 
 /**
  * Reads a process's resident memory.
- * @param field `RssAnon` leaves out mapped files, whose pages are shared between processes (proc(5)).
+ * @param field `VmHWM` is the peak. `RssAnon` leaves out mapped files, whose pages are shared between processes (proc(5)).
  */
-export function readResidentMebibytes(pid: number, field: "VmRSS" | "RssAnon" = "VmRSS"): number {
+export function readResidentMebibytes(pid: number, field: "VmRSS" | "VmHWM" | "RssAnon" = "VmRSS"): number {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   const kibibytes = new RegExp(`^${field}:\\s*(\\d+) kB`, "m").exec(status)?.[1];
   return Number(kibibytes) / 1024;

@@ -72,23 +72,24 @@ export class WatchedToken {
   async look(): Promise<void> {
     const answers: PeerAnswer[] = [];
     const locked: string[] = [];
-    const askForMembers = async (addresses: readonly string[]): Promise<void> => {
+    const askForMembers = (addresses: readonly string[]): Promise<void> => {
       for (const url of addresses) {
         if (answers.some((it) => it.url === url)) continue;
         const cluster = this.lan.ask(url);
         if (cluster === "locked") locked.push(url);
         answers.push(typeof cluster === "object" ? { url, cluster } : { url, failure: "no answer" });
       }
+      return Promise.resolve();
     };
     const asker = {
       answers,
       locked,
       versions: new Map(),
       askForMembers,
-      askForVersions: async () => undefined,
+      askForVersions: () => Promise.resolve(),
     };
     const founded = {
-      find: async (id: string) => (this.#claimedIds.has(id) ? ("other" as Token) : undefined),
+      find: (id: string) => Promise.resolve(this.#claimedIds.has(id) ? ("other" as Token) : undefined),
     };
     const look = await lookAtCluster(this.cluster, { asker, founded, needsVersion: () => false }, this.now);
     this.answers = answers;

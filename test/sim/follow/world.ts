@@ -165,8 +165,8 @@ export class FollowWorld {
         return lan.isLocked ? [] : undefined;
       case "service restart":
         token.restartService();
-        return [];
     }
+    return [];
   }
 
   #remember(): void {

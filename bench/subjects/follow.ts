@@ -1,0 +1,123 @@
+/** Measures how quickly changes of live clusters reach DNS, and what looking costs, as more and more is in the way. */
+import { setTimeout as delay } from "node:timers/promises";
+import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { KeepAliveClient, runInParallel } from "../keep-alive-client.ts";
+import { findFreePort, readCpuSeconds } from "../processes.ts";
+import type { Report, Row } from "../report.ts";
+import { createResolver } from "../resolver.ts";
+import { printProgress, type Run } from "../run.ts";
+import { type FakeCluster, FakeMembers, MISBEHAVIOURS } from "../servers/fake-members.ts";
+import { readResidentMebibytes } from "../servers/nodes.ts";
+import { type Quorate, startQuorate } from "../servers/quorate.ts";
+import { MEMBERS } from "../zone.ts";
+
+const LIVE_CLUSTERS = 1000;
+const DEAD_TOKENS_MAX = 100_000;
+const MISBEHAVING_CLUSTERS = 1000;
+/** This many live clusters get each kind of change. */
+const CHANGED_CLUSTERS = 100;
+const REST_MS = 60_000;
+const POLL_MS = 500;
+const WAIT_MS_MAX = 180_000;
+
+type Published = FakeCluster & { readonly domain: string };
+
+export async function measureFollowing(run: Run): Promise<Report> {
+  const service = await startQuorate(run, "follow");
+  const port = await findFreePort();
+  const fakes = new FakeMembers(port);
+  try {
+    const live = await runInParallel(LIVE_CLUSTERS, (client) => boot(client, service, fakes));
+    const rows = [await measure(service, live, `${LIVE_CLUSTERS} live clusters`)];
+
+    const deadTokens = Math.min(run.tokens, DEAD_TOKENS_MAX);
+    await runInParallel(deadTokens, async (client) => {
+      const url = await client.createToken(service.url);
+      for (let at = 0; at < MEMBERS; at++)
+        await client.registerAt(url, at, `http://127.2.0.${1 + at}:${port}`);
+    });
+    rows.push(await measure(service, live, `and ${deadTokens} dead tokens`));
+
+    // In half of these clusters one member misbehaves, and in the others all do.
+    const kinds = Object.values(MISBEHAVIOURS);
+    await runInParallel(MISBEHAVING_CLUSTERS, async (client, n) => {
+      const { misbehaviours } = await boot(client, service, fakes);
+      const count = n < MISBEHAVING_CLUSTERS / 2 ? 1 : MEMBERS;
+      for (let at = 0; at < count; at++) misbehaviours.set(at, kinds[n % kinds.length] ?? MISBEHAVIOURS.hang);
+    });
+    rows.push(await measure(service, live, `and ${MISBEHAVING_CLUSTERS} that misbehave`));
+    return { comparisons: [], tables: [{ title: "Following, --store sqlite", rows }], missing: [] };
+  } finally {
+    fakes.close();
+  }
+}
+
+async function boot(client: KeepAliveClient, service: Quorate, fakes: FakeMembers): Promise<Published> {
+  const url = await client.createToken(service.url);
+  const cluster = await fakes.startCluster(url);
+  for (const [at, { peerUrls }] of cluster.members.entries())
+    await client.registerAt(url, at, peerUrls.join());
+  const { domain = "" } = JSON.parse((await client.send("GET", `${url}?status`)).text) as TokenStatus;
+  return Object.assign(cluster, { domain });
+}
+
+async function measure(service: Quorate, live: readonly Published[], load: string): Promise<Row> {
+  const resolver = createResolver(service.dnsPort);
+  /** Returns the seconds until all these clusters have client records with their own ports, and with none for a hanging member. */
+  const timeRecords = async (clusters: readonly Published[]): Promise<number> => {
+    const start = performance.now();
+    for (const { domain, members, misbehaviours } of clusters) {
+      const ports = members.flatMap(({ clientUrls }, at) =>
+        misbehaviours.has(at) ? [] : new URL(clientUrls.join()).port,
+      );
+      for (;;) {
+        const records = await resolver.resolveSrv(`_etcd-client._tcp.${domain}`).catch(() => []);
+        if (records.map(({ port }) => port).join() === ports.join()) break;
+        if (performance.now() - start > WAIT_MS_MAX)
+          throw new EnvironmentError(
+            "benchmark_failed",
+            `the client records of ${domain} do not follow their cluster`,
+          );
+        await delay(POLL_MS);
+      }
+    }
+    return (performance.now() - start) / 1000;
+  };
+  const client = new KeepAliveClient();
+  const readIndex = async (): Promise<number> =>
+    (await client.send("GET", live[0]?.discoveryUrl ?? "")).index;
+
+  printProgress(`  following: ${load}`);
+  await timeRecords(live);
+  // New tokens get most looks in their first minute.
+  await delay(REST_MS);
+  const [indexBefore, cpuBefore] = [await readIndex(), readCpuSeconds(service.pids)];
+  await delay(REST_MS);
+  const cpuSeconds = readCpuSeconds(service.pids) - cpuBefore;
+  const indexAfter = await readIndex();
+
+  const step = live.length / CHANGED_CLUSTERS;
+  const moved = live.filter((_, at) => at % step === 0);
+  const halted = live.filter((_, at) => at % step === 1);
+  for (const cluster of moved)
+    cluster.members = cluster.members.map((it) => ({ ...it, clientUrls: it.clientUrls.map(toNextPort) }));
+  for (const { misbehaviours } of halted) misbehaviours.set(0, MISBEHAVIOURS.hang);
+  const [movedSeconds, haltedSeconds] = await Promise.all([timeRecords(moved), timeRecords(halted)]);
+  for (const { misbehaviours } of halted) misbehaviours.clear();
+  const changeWrites = (await readIndex()) - indexAfter;
+  client.close();
+  return {
+    load,
+    "new list in DNS, s": movedSeconds,
+    "silent member out, s": haltedSeconds,
+    "% of a core": (cpuSeconds / (REST_MS / 1000)) * 100,
+    "writes at rest": String(indexAfter - indexBefore),
+    [`writes for ${2 * CHANGED_CLUSTERS} changes`]: String(changeWrites),
+    "peak memory, MiB": Math.max(...service.pids.map((pid) => readResidentMebibytes(pid, "VmHWM"))),
+  };
+}
+
+function toNextPort(url: string): string {
+  return url.replace(/\d+$/, (port) => String(Number(port) + 1));
+}
