@@ -223,13 +223,9 @@ export class Follower {
     let next: Step | undefined = { lane, pauseMs: LIVE_INTERVAL_MS };
     try {
       const result = await this.#look(watch, lane);
-      if (
-        result === undefined ||
-        (result.outcome === "seen" && lane !== "live" && lane !== "slow" && lane !== "new")
-      )
-        this.#schedule.refund(lane, performance.now());
       next = result && this.#chooseStep(watch, result, startedAt);
-      if (lane === "new" && result !== undefined && next?.lane !== "new" && next?.lane !== "silent")
+      // A lane's budget limits the looks in vain, so a thousand clusters that boot or come back need not queue for it.
+      if (result === undefined || (result.outcome === "seen" && next?.lane !== lane))
         this.#schedule.refund(lane, performance.now());
     } catch (error) {
       // The store is down, or this machine is short of sockets. Others log that, and the look proves nothing.

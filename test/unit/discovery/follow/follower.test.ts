@@ -1,4 +1,4 @@
-/** A whole service looks at fake peers. The rules and their timing are tested in ../rules/follow. */
+/** A whole service looks at fake peers. The rules and their timing are tested in test/sim/follow. */
 import { expect, test } from "vitest";
 import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { startService, startStore } from "../support/start-service.ts";

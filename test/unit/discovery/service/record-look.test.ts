@@ -1,0 +1,41 @@
+/** What the service stores of a look, if the token has changed in the meantime or the registry is full. */
+import { expect, test } from "vitest";
+import type { Token } from "#discovery/rules/cluster.ts";
+import type { Followed } from "#discovery/rules/follow/known-members.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { Lan } from "#test/sim/follow/lan.ts";
+import { type HarnessOptions, openHarness } from "../http/harness.ts";
+
+async function beginLook(options: HarnessOptions = {}) {
+  const { app, discovery, clock, createToken, put } = await openHarness({ trustsClients: true, ...options });
+  const lan = new Lan();
+  const group = lan.found([1], () => ({ name: "m".repeat(20_000) }));
+  const url = lan.getPeerUrl(1);
+  const path = await createToken("?size=1");
+  await put(`${path}/${formatId(group.members[0]?.id ?? 0n)}`, `m1=${url}`);
+  const read = async () => (await discovery.tokens.findLive(path.slice(1) as Token)) as Followed | undefined;
+  const cluster = (await read()) as Followed;
+  const look = { answers: [{ url, cluster: group }], now: clock.now };
+  return { app, path, read, endLook: () => discovery.following.recordLook(cluster, look) };
+}
+
+test("an observation is stored while there is room", async () => {
+  const { read, endLook } = await beginLook({ storageBytesMax: 256 * 1024 });
+  await endLook();
+  expect((await read())?.observation?.state).toBe("seen");
+});
+
+test("a full registry skips an observation without an error", async () => {
+  const { app, read, endLook } = await beginLook({ storageBytesMax: 256 * 1024 });
+  while ((await app.request("http://quorate.test/new?size=1")).ok);
+  expect((await endLook()).outcome).toBe("seen");
+  expect(await read()).toMatchObject({ kind: "open" });
+  expect((await read())?.observation).toBeUndefined();
+});
+
+test("a look does not bring back a token that was deleted while it ran", async () => {
+  const { app, path, read, endLook } = await beginLook();
+  expect((await app.request(path, { method: "DELETE" })).ok).toBe(true);
+  await endLook();
+  expect(await read()).toBeUndefined();
+});
