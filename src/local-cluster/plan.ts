@@ -60,8 +60,17 @@ export const hasService = ({ bootstrap }: Plan): boolean =>
 export const usesOwnResolver = ({ bootstrap, etcd }: Plan): boolean => bootstrap === "dns" && etcd !== "";
 
 /** Returns the options for creating the token. For DNS bootstrap, the members must be listed in advance. */
-export function buildTokenOptions(plan: Plan): { readonly size: number; readonly members: string[] } {
-  return { size: plan.size, members: plan.bootstrap === "dns" ? listFounderUrls(plan) : [] };
+export function buildTokenOptions(plan: Plan): {
+  readonly size: number;
+  readonly members: string[];
+  readonly clientPort: number | undefined;
+} {
+  return {
+    size: plan.size,
+    members: plan.bootstrap === "dns" ? listFounderUrls(plan) : [],
+    // The ports of a single member show no convention, so its client record would only appear after the service's next look.
+    clientPort: plan.size === 1 ? plan.members[0]?.clientPort : undefined,
+  };
 }
 
 /** Returns `NAME=PEER_URL` for each founder. */

@@ -79,6 +79,9 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     const resolver = new Resolver();
     resolver.setServers([first.dns?.server ?? ""]);
     expect(await resolver.resolveSrv(`_etcd-server._tcp.${first.dns?.domain}`)).toHaveLength(1);
+    expect(await resolver.resolveSrv(`_etcd-client._tcp.${first.dns?.domain}`)).toMatchObject([
+      { port: Number(new URL(first.endpoints[0] ?? "").port) },
+    ]);
     await kv(first.endpoints[0], "put", { value: btoa("1") });
     await expect(startCluster({ dataDir })).rejects.toMatchObject({ code: "port_taken" });
     await first.stop();
