@@ -13,7 +13,13 @@ const TOMBSTONES = ["custom/deleted", "custom/expired"];
 const SEPARATOR = "\n-- end of response --\n";
 
 /** Each pattern undoes a change that this version makes on purpose, so that everything else can be compared. */
-const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [];
+const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
+  // A status says what the service has seen, and where the client records lead. The admin API does not indent it.
+  [/,\n {2}"observed": \{\n.*?\n {2}\}|,"observed":\{(?:[^{}]|\{[^{}]*\})*\}/gs, ""],
+  [/,\s*"client_endpoints": ?\[(?:\s*"[^"]*",?)*\s*\]/g, ""],
+  // Client records that can follow their cluster have a shorter TTL.
+  [/^(_etcd(?:v3|-client[^.]*)?\._tcp\.\S+) 30 /g, "$1 300 "],
+];
 
 function hideNewFeatures(text: string): string {
   return NEW_IN_THIS_VERSION.reduce((rest, [pattern, old]) => rest.replaceAll(pattern, old), text);
