@@ -18,7 +18,7 @@ const BOTH_STORES = [
   "test/unit/discovery/{clusters,dns-as-code,dns-expiry,incremental-transfer,token-edits,torture}.*",
   "test/unit/discovery/{service,v3}/*.test.ts",
   "test/unit/discovery/access/access.*",
-  "test/unit/discovery/http/{cluster-health,custom-keys,idempotency,long-poll,members,new,signed,status,token}.test.ts",
+  "test/unit/discovery/http/{cluster-health,custom-keys,fleet,idempotency,long-poll,members,new,signed,status,token}.test.ts",
   "test/unit/discovery/http/{browser/pages,console/console}.*",
   "test/unit/discovery/registry/registry.*",
   "test/unit/discovery/rules/refused-registrations.*",

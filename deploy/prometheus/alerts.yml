@@ -17,8 +17,8 @@ groups:
           summary: "{{ $labels.instance }} is down: start or replace it before another member fails"
 
       - alert: EtcdNoneMayFail
-        # At least as many members are down as the cluster can tolerate.
-        expr: sum by (job) (up{job="etcd"} == bool 0) >= ceil(count by (job) (up{job="etcd"}) / 2) - 1 > 0
+        # At least as many members are down as the cluster can tolerate. With targets from /admin/targets, one job has many clusters.
+        expr: sum by (job, token_hash) (up{job="etcd"} == bool 0) >= ceil(count by (job, token_hash) (up{job="etcd"}) / 2) - 1 > 0
         for: 3m
         labels: { severity: page }
         annotations:
@@ -234,6 +234,36 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "clusters that have stopped reporting: {{ $value }}; find them with quorate token list, and check their members or delete their tokens"
+
+      # The next four alerts cover open and DNS tokens. Each cluster only counts for its worst fault.
+      - alert: ClustersLostMajority
+        expr: max by (job) (quorate_observed_faults{fault="lost_majority"}) > 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "clusters in which only a minority answers: {{ $value }}; find them with quorate token list --state silent, and start their members"
+
+      - alert: ClustersNotAnswering
+        # Such a cluster may have been destroyed on purpose, so it only counts for a day.
+        expr: max by (job) (quorate_observed_faults{fault="silent"}) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "clusters in which no member answers: {{ $value }}; find them with quorate token list --state silent, and check their members or delete their tokens"
+
+      - alert: ClustersWithStranger
+        expr: max by (job) (quorate_observed_faults{fault="stranger"}) > 0
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "clusters with another cluster at a member's address: {{ $value }}; find them with quorate token list --state degraded, and replace that member"
+
+      - alert: ClustersWithMemberDown
+        expr: max by (job) (quorate_observed_faults{fault="member_down"}) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "clusters with a member that is down: {{ $value }}; find them with quorate token list --state degraded, and start or replace it"
 
   # These metrics exist only with --store etcd. Conflicts have no alert, because members that start together cause them.
   - name: quorate-store

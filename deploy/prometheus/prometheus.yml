@@ -16,10 +16,11 @@ scrape_configs:
     #   ca_file: /etc/prometheus/etcd/ca.pem
     #   cert_file: /etc/prometheus/etcd/cert.pem
     #   key_file: /etc/prometheus/etcd/key.pem
-  # Alternatively, find a token's members through quorate's DNS. `curl "$URL?domain"` prints DOMAIN.
+  # Alternatively, let the discovery service list the members of all its clusters. The file holds an admin key.
   # - job_name: etcd
-  #   dns_sd_configs:
-  #     - names: ["_etcd-client._tcp.DOMAIN"] # with TLS: _etcd-client-ssl._tcp.DOMAIN
+  #   http_sd_configs:
+  #     - url: http://192.0.2.53:8087/admin/targets
+  #       authorization: { type: Bearer, credentials_file: /etc/prometheus/quorate.key }
 
   # The agents of a cluster with a join URL, which need --listen-status. Include the spares.
   # The alerts compare the agents of one job, so give each cluster its own job, with a name that begins with "agents".

@@ -386,6 +386,21 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
     },
     { ...ADMIN, id: "adminDeleteToken", methods: ["DELETE"], summary: "Delete any token" },
     {
+      id: "adminListTargets",
+      methods: ["GET"],
+      path: "/admin/targets",
+      summary: "List the members of all running clusters for Prometheus",
+      key: "adminKey",
+      result: {
+        [JSON_TYPE]: {
+          type: "array",
+          items: { type: "object" },
+          description: "target groups for `http_sd_configs`",
+        },
+      },
+      errors: ADMIN_ERRORS,
+    },
+    {
       id: "adminShowStorage",
       methods: ["GET"],
       path: "/admin/storage",

@@ -88,6 +88,7 @@ const BODIES = {
   }),
   Envelope: ENVELOPE,
   TokenList: responses.TOKEN_LIST,
+  RunningCluster: responses.RUNNING_CLUSTER,
   TokenSummary: responses.TOKEN_SUMMARY,
   TokenDetails: responses.TOKEN_DETAILS,
   StorageUse: responses.STORAGE_USE,

@@ -1,5 +1,6 @@
 /** The parameters and results of `DiscoveryClient`. They are public, so they use none of Node's types. */
 import type { TokenDetails } from "#discovery-api/messages/admin-api.ts";
+import type { ObservedState } from "#discovery-api/messages/token-status.ts";
 
 export interface DiscoveryClientOptions {
   /** A key for creating tokens, an admin key or a token's owner key. It is sent only to the server. */
@@ -122,7 +123,8 @@ export interface TokenFilters {
   readonly createdBy?: string | undefined;
   /** The `domain` that the token was created with. */
   readonly domain?: string | undefined;
-  readonly state?: "waiting" | "complete" | undefined;
+  /** The state of the token, or of its running cluster. */
+  readonly state?: "waiting" | "complete" | ObservedState | undefined;
   /** Only tokens with a rejected member that has not registered since. */
   readonly refused?: boolean | undefined;
   /** The token's minimum age, in milliseconds. */
@@ -137,6 +139,8 @@ export interface TokenFilters {
 export interface PurgeRequest extends Pick<TokenFilters, "label" | "olderThanMs" | "newerThanMs"> {
   /** IPv4 /24 and IPv6 /48 networks or wider ones, such as `203.0.113.0/24`. An empty list matches nothing. */
   readonly networks?: readonly string[] | undefined;
+  /** Only tokens whose cluster was seen running, and has been silent for this many milliseconds. */
+  readonly silentForMs?: number | undefined;
   /** Also deletes the tokens that eviction would keep, such as those in the middle of a bootstrap. */
   readonly includeProtected?: boolean | undefined;
   /** Without this, the purge only counts what it would delete. */

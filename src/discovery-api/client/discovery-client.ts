@@ -323,8 +323,9 @@ export class DiscoveryClient {
 
   /** Deletes tokens and tombstones in bulk, and returns their numbers by network. It needs an admin key. */
   async purge(request: PurgeRequest, { signal }: CallOptions = {}): Promise<PurgeCount[]> {
-    const { networks, olderThanMs, newerThanMs, includeProtected, ...others } = request;
+    const { networks, olderThanMs, newerThanMs, silentForMs, includeProtected, ...others } = request;
     const ages = {
+      "silent-for": toDurationParameter(silentForMs),
       "older-than": toDurationParameter(olderThanMs),
       "newer-than": toDurationParameter(newerThanMs),
     };

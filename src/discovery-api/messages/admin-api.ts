@@ -1,9 +1,20 @@
 /** The JSON of `/admin/tokens` and `/admin/storage`. response-schemas.ts describes each field. Pure. */
 import { includesNetwork } from "#lib/includes-network.ts";
-import type { TimeText, TokenStatus } from "./token-status.ts";
+import type { ObservedState, TimeText, TokenStatus } from "./token-status.ts";
 
 /** The most tokens in one response. */
 export const PAGE_TOKENS_MAX = 500;
+
+/** A token's cluster as it was last seen or reported. */
+export interface RunningCluster {
+  readonly state: ObservedState;
+  readonly size: number;
+  readonly answering?: number | undefined;
+  /** Untrusted, so escape them before you display them. */
+  readonly versions: readonly string[];
+  readonly seen_at?: TimeText | undefined;
+  readonly contact?: "now" | "within the hour" | undefined;
+}
 
 export interface TokenSummary
   extends Pick<
@@ -23,6 +34,7 @@ export interface TokenSummary
   readonly token: string;
   readonly created_by?: string | undefined;
   readonly reported_at?: TimeText | undefined;
+  readonly running?: RunningCluster | undefined;
   readonly problem?: string | undefined;
   readonly advice?: string | undefined;
 }

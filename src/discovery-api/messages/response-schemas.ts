@@ -9,6 +9,7 @@ import type {
   NetworkUse,
   PurgeCount,
   PurgeResult,
+  RunningCluster,
   StorageUse,
   TokenDetails,
   TokenList,
@@ -282,12 +283,25 @@ export const TOKEN_STATUS = defineObject<status.TokenStatus>(STATUS_FIELDS);
 
 // ---- the admin API
 
+export const RUNNING_CLUSTER = defineObject<RunningCluster>({
+  state: describe(OBSERVED_STATE, "as `observed.state`. For a signed token, any fault counts as `degraded`"),
+  size: describe(INTEGER, "present number of voting members"),
+  answering: describeOptional(INTEGER, "how many of them answer, if the cluster is observed"),
+  versions: describe(v.array(TEXT), "the members' versions of etcd; untrusted"),
+  seen_at: describeOptional(TIME, "time at which a majority last answered, or of the last reported check"),
+  contact: describeOptional(
+    defineChoice(["now", "within the hour"]),
+    "the last contact in words, if it may be later than `seen_at`, which is only stored once an hour",
+  ),
+});
+
 const SUMMARY_FIELDS = {
   ...COMMON_FIELDS,
   hash: describe(TEXT, "hash of the token, which identifies it in the log"),
   token: describe(TEXT, "the token itself"),
   created_by: describeOptional(TEXT, "name of the key that created the token"),
   reported_at: describeOptional(TIME, "time of the last report"),
+  running: describeOptional(RUNNING_CLUSTER, "the cluster as it is now; absent until it has formed"),
   problem: describeOptional(TEXT, "the reason why the cluster does not form, or is not healthy"),
   advice: describeOptional(
     TEXT,

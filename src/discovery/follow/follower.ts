@@ -265,6 +265,7 @@ export class Follower {
     const isSettled =
       result.outcome !== "seen" &&
       result.observation?.state !== "seen" &&
+      result.observation?.down.length === result.observation?.reached.length &&
       performance.now() - watch.heardAt > LOST_MS;
     watch.memory = isSettled || result.observation === undefined ? undefined : result.memory;
     return result;

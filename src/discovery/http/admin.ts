@@ -32,6 +32,7 @@ import {
   parseParameters,
 } from "./parameters.ts";
 import { decodePath, getDiscoveryUrl } from "./paths.ts";
+import { serveTargets } from "./prometheus-targets.ts";
 import { JSON_TYPE, NO_STORE } from "./responses.ts";
 import { buildTokenStatus } from "./status.ts";
 import { requireLive } from "./token.ts";
@@ -74,6 +75,8 @@ export function adminRoutes(services: HttpServices): App {
     .all(allowOnly("GET, PUT, PATCH, DELETE, HEAD"))
     .post("/owner-keys/:token{.+}", requireKey, (c) => issueOwnerKey(services, c))
     .all(allowOnly("POST"))
+    .get("/targets", requireKey, (c) => serveTargets(services, c))
+    .all(allowOnly("GET, HEAD"))
     .get("/storage", requireKey, (c) => showStorage(services, c))
     .all(allowOnly("GET, HEAD"))
     .post("/storage/purge", requireKey, (c) => purgeTokens(services, c))
@@ -82,7 +85,7 @@ export function adminRoutes(services: HttpServices): App {
 }
 
 /** Responds with one step of a search. */
-async function listTokens({ discovery }: HttpServices, c: HttpContext): Promise<Response> {
+async function listTokens({ discovery, follower }: HttpServices, c: HttpContext): Promise<Response> {
   const given = parseParameters(LIST_PARAMETERS, getQueryParameters(c));
   const { clusters, next } = await discovery.tokens.list({
     ...given,
@@ -91,7 +94,7 @@ async function listTokens({ discovery }: HttpServices, c: HttpContext): Promise<
     newerThanMs: given["newer-than"],
     cursor: decodeCursor(given.cursor),
   });
-  const tokens = clusters.map((cluster) => summarizeToken(cluster, discovery.systemNow()));
+  const tokens = clusters.map((cluster) => summarizeToken(cluster, discovery.systemNow(), follower));
   return respond({ tokens, next: encodeCursor(next) });
 }
 
@@ -144,13 +147,15 @@ function showStorage({ discovery }: HttpServices, c: HttpContext): Response {
 }
 
 /** Responds with one step of a purge. */
-async function purgeTokens({ discovery }: HttpServices, c: HttpContext): Promise<Response> {
+async function purgeTokens({ discovery, follower }: HttpServices, c: HttpContext): Promise<Response> {
   const given = parseParameters(PURGE_PARAMETERS, getAllParameters(c));
   const query = {
     networks: given.network,
     label: given.label,
     olderThanMs: given["older-than"],
     newerThanMs: given["newer-than"],
+    silentForMs: given["silent-for"],
+    watcher: follower,
     includesProtected: given["include-protected"],
   };
   const caller = given.confirm ? c.get("caller") : undefined;
@@ -174,7 +179,7 @@ function decodeCursor(given: string): string | undefined {
 
 function buildDetails(services: HttpServices, c: HttpContext, cluster: TokenCluster): TokenDetails {
   const url = getDiscoveryUrl(cluster, services.urls.getBaseUrl(c));
-  const summary = summarizeToken(cluster, services.discovery.systemNow());
+  const summary = summarizeToken(cluster, services.discovery.systemNow(), services.follower);
   return { ...summary, url, ...buildTokenStatus(services, cluster) };
 }
 

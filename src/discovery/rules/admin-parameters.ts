@@ -3,11 +3,22 @@ import { boolean, choice, duration, type Flag, integer, text, withoutVariable } 
 import { LIFETIME_MS_MAX } from "./lifetime.ts";
 import { parseNetworks } from "./purge.ts";
 
+/** The first two describe a token, and the others its running cluster. */
+export const STATES = [
+  "waiting",
+  "complete",
+  "healthy",
+  "degraded",
+  "silent",
+  "superseded",
+  "unobserved",
+] as const;
+
 export const TOKEN_FILTERS = {
   label: withoutDefault(text("only tokens with this label", "", "LABEL")),
   "created-by": withoutDefault(text("only tokens created with the key of this name", "", "NAME")),
   domain: withoutDefault(text("only the token that owns this domain", "", "DOMAIN")),
-  state: withoutDefault(choice("only tokens in this state", ["waiting", "complete"], "waiting")),
+  state: withoutDefault(choice("only tokens in this state, or whose cluster is in it", STATES, "waiting")),
   refused: boolean("only tokens that rejected a member, which has not registered since"),
   "older-than": withoutDefault(
     duration("only tokens created at least this long ago", "0s", 0, LIFETIME_MS_MAX),
@@ -31,6 +42,16 @@ export const PURGE_FILTERS = {
   label: withoutVariable(TOKEN_FILTERS.label),
   "older-than": withoutVariable(TOKEN_FILTERS["older-than"]),
   "newer-than": withoutVariable(TOKEN_FILTERS["newer-than"]),
+  "silent-for": withoutVariable(
+    withoutDefault(
+      duration(
+        "only tokens whose cluster was seen running, and has been silent this long",
+        "1s",
+        1000,
+        LIFETIME_MS_MAX,
+      ),
+    ),
+  ),
   "include-protected": withoutVariable(
     boolean("also delete protected tokens, and those in the middle of a bootstrap"),
   ),

@@ -1,4 +1,5 @@
 /** Requests to the discovery service, independent of the protocol that carried them. Pure. */
+import type { ObservedState } from "#discovery-api/messages/token-status.ts";
 import type { Envelope, SignedMessage } from "#discovery-api/signed/messages.ts";
 import type { ClusterState, DnsMember, MemberId, Protocol, Token, TokenCluster } from "./cluster.ts";
 import type { TokenSettings } from "./settings.ts";
@@ -66,14 +67,15 @@ export interface TokenQuery {
   readonly label?: string | undefined;
   readonly createdBy?: string | undefined;
   readonly domain?: string | undefined;
-  readonly state?: ClusterState | undefined;
+  /** The state of the token, or a result of `getRunningState`. */
+  readonly state?: ClusterState | ObservedState | undefined;
   /** A result of `hashToken`. */
   readonly hash?: string | undefined;
   /** Selects the tokens that have an open refusal (see `listOpenRefusals`). */
   readonly refused?: boolean | undefined;
   /**
    * Allows the store to skip the open tokens that have no refusals, and either no members or at least their size. Those
-   * cannot need attention, and most tokens are like that.
+   * only need attention for what `ObservedTokens` knows, and most tokens are like that.
    */
   readonly skipsOrdinary?: boolean | undefined;
   /** Allows the store to skip the tokens whose record, as JSON, lacks this text. */

@@ -13,6 +13,7 @@ import { getClusterState, type Token, type TokenCluster, type Tombstone } from "
 import { applyExpiry, isCluster, isExpired } from "../rules/cluster-rules.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
 import { isHashedLabel, normalizeDomain, plainLabelToToken } from "../rules/domain-name.ts";
+import { getRunningState } from "../rules/fleet.ts";
 import { estimateBytes } from "../rules/footprint.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import { listOpenRefusals } from "../rules/refused-registrations.ts";
@@ -189,7 +190,7 @@ function matchesQuery(cluster: TokenCluster, query: TokenQuery, now: number): bo
     (createdBy === undefined || createdBy === cluster.createdBy) &&
     (domain === undefined ||
       (cluster.settings.domain !== undefined && normalizeDomain(domain) === cluster.settings.domain)) &&
-    (state === undefined || state === getClusterState(cluster)) &&
+    (state === undefined || state === getClusterState(cluster) || state === getRunningState(cluster, now)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs) &&
     (refused !== true || listOpenRefusals(cluster, now).length > 0) &&

@@ -80,6 +80,18 @@ export class ServiceMetrics {
       () => discovery.health.down,
     );
     this.#metrics.computedGauge(
+      "quorate_observed_clusters",
+      "Clusters of open and DNS tokens that were seen in the last week, by state",
+      () => Object.entries(discovery.observed.count().states),
+      ["state"],
+    );
+    this.#metrics.computedGauge(
+      "quorate_observed_faults",
+      "The observed clusters that need attention, by their worst fault",
+      () => Object.entries(discovery.observed.count().faults),
+      ["fault"],
+    );
+    this.#metrics.computedGauge(
       "quorate_storage_bytes",
       "The storage limit, the part of it that is free for new tokens, and the size and limit of strangers' signed and permanent tokens",
       () => {
@@ -105,7 +117,7 @@ export class ServiceMetrics {
     this.#metrics.computedGauge(
       "quorate_registry_counting",
       "1 while this front end is still counting the stored tokens, so that its figures about them are too low",
-      () => Number(discovery.storage.state.isCounting),
+      () => Number(discovery.storage.state.isCounting || discovery.observed.isLoading),
     );
     this.#metrics.computedCounter(
       "quorate_storage_refusals_total",

@@ -10,6 +10,7 @@ import { ownLane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
+import { type Fault, findFault } from "../rules/fleet.ts";
 import { getObservedState, STALE_MS } from "../rules/follow/condition.ts";
 import { isFollowable } from "../rules/follow/known-members.ts";
 
@@ -22,6 +23,9 @@ export interface ObservedToken {
   readonly state: ObservedState;
   /** Milliseconds since 1970. */
   readonly seenAt: number;
+  /** Set while the cluster needs attention. */
+  readonly fault?: Fault | undefined;
+  readonly createdBy?: string | undefined;
 }
 
 export class ObservedTokens {
@@ -67,8 +71,20 @@ export class ObservedTokens {
     for (const [token, entry] of this.#entries) {
       const { state, seenAt } = entry;
       const isStale = (state === "healthy" || state === "degraded") && now - seenAt > STALE_MS;
-      if (now - seenAt < REMEMBERED_MS) yield [token, isStale ? { state: "unobserved", seenAt } : entry];
+      const current = now < (entry.fault?.until ?? Number.POSITIVE_INFINITY) ? entry : { state, seenAt };
+      if (now - seenAt < REMEMBERED_MS) yield [token, isStale ? { state: "unobserved", seenAt } : current];
     }
+  }
+
+  /** Counts the clusters in each state, and those with each fault. */
+  count(): { states: Record<ObservedState, number>; faults: Record<Fault["kind"], number> } {
+    const states = { healthy: 0, degraded: 0, silent: 0, superseded: 0, unobserved: 0 };
+    const faults = { lost_majority: 0, silent: 0, stranger: 0, member_down: 0 };
+    for (const [, { state, fault }] of this.list()) {
+      states[state]++;
+      if (fault !== undefined) faults[fault.kind]++;
+    }
+    return { states, faults };
   }
 
   #record(token: Token, cluster: TokenCluster | undefined): ObservedToken | undefined {
@@ -83,7 +99,12 @@ export class ObservedTokens {
       this.#entries.delete(token);
       return undefined;
     }
-    const entry = { state: getObservedState(cluster, seenAt), seenAt };
+    const entry = {
+      state: getObservedState(cluster, seenAt),
+      seenAt,
+      fault: findFault(cluster, now),
+      createdBy: cluster.createdBy,
+    };
     this.#entries.set(cluster.token, entry);
     return entry;
   }

@@ -9,7 +9,7 @@ import type { PublicUrls } from "../access/public-url.ts";
 import type { ServeOptions } from "../config/serve-flags.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import type { ClientName, RRset } from "../rules/dns-records.ts";
-import type { Followed } from "../rules/follow/known-members.ts";
+import type { Watcher } from "../rules/fleet.ts";
 import type { ServiceMetrics } from "./metrics.ts";
 import type { Discovery } from "./service.ts";
 
@@ -27,7 +27,7 @@ export interface ProtocolServices {
   /** Prints a token's records below any domain, even if DNS is disabled (dns/zone-file.ts). */
   readonly formatZoneFile: (cluster: TokenCluster, domain: string, clientPort: number | undefined) => string;
   /** Undefined with `--follow off`. */
-  readonly follower?: { mayLookAt(cluster: Followed): boolean } | undefined;
+  readonly follower?: Watcher | undefined;
   /** Undefined if DNS is disabled. */
   readonly dns?: PublishedNames | undefined;
 }

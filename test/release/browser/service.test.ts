@@ -8,6 +8,11 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { paste } from "#test/support/lab/paste.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import {
+  FOLLOW_LOOPBACK,
+  foundCluster,
+  startFakeCluster,
+} from "#test/unit/discovery/follow/support/fake-peers.ts";
 import { descriptor, member, report } from "#test/unit/discovery/support/signed-messages.ts";
 import { chromiumFound, closeBrowser, launch, visit, waitForHeadline } from "./support/browser.ts";
 import { measureLegibility, SMALL } from "./support/legibility.ts";
@@ -45,6 +50,22 @@ test("the token page's commands start a cluster, and the page shows each registr
   );
   expect(await page.title()).toBe("Complete: 2 of 2 members registered · quorate");
   expect(await page.evaluate("window.isSameDocument")).toBe(true);
+});
+
+test("the page follows what the service sees of the cluster, live", async (context) => {
+  openLab(context, chromiumFound);
+  const looking = await startService([FOLLOW_LOOPBACK]);
+  onTestFinished(() => looking.close());
+  const cluster = await startFakeCluster(3);
+  for (const peer of cluster.peers) peer.respond = (_, response) => response.writeHead(503).end();
+  const page = await visit(context, await foundCluster(looking.url, cluster));
+  await page.getByText("has not seen this cluster").waitFor();
+
+  for (const peer of cluster.peers) peer.respond = undefined;
+  await waitForHeadline(page, "The cluster is healthy");
+  expect(await page.locator("#members .badge").allTextContents()).toEqual(["Answers", "Answers", "Answers"]);
+  expect(await page.locator("#use pre:visible").textContent()).toContain("127.0.0.1:4003");
+  expect(await page.locator("#notices").textContent()).not.toContain("has not seen");
 });
 
 test("the page of a signed token follows the reports, and its main button copies the join command", async (context) => {

@@ -259,6 +259,78 @@ tests:
       - eval_time: 16m
         alertname: ClustersSilent
 
+  - name: observed clusters have faults, which two front ends count
+    interval: 1m
+    input_series:
+      - series: quorate_observed_faults{job="quorate", instance="a", fault="lost_majority"}
+        values: 1x5 0x24
+      - series: quorate_observed_faults{job="quorate", instance="b", fault="lost_majority"}
+        values: 1x5 0x24
+      - series: quorate_observed_faults{job="quorate", instance="a", fault="silent"}
+        values: 2x12 0x17
+      - series: quorate_observed_faults{job="quorate", instance="a", fault="stranger"}
+        values: 0x4 3x25
+      - series: quorate_observed_faults{job="quorate", instance="a", fault="member_down"}
+        values: 4x29
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: ClustersLostMajority
+        exp_alerts:
+          - exp_labels: { severity: page, job: quorate }
+            exp_annotations:
+              summary: "clusters in which only a minority answers: 1; find them with quorate token list --state silent, and start their members"
+      - eval_time: 7m
+        alertname: ClustersLostMajority
+      - eval_time: 9m
+        alertname: ClustersNotAnswering
+      - eval_time: 11m
+        alertname: ClustersNotAnswering
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate }
+            exp_annotations:
+              summary: "clusters in which no member answers: 2; find them with quorate token list --state silent, and check their members or delete their tokens"
+      - eval_time: 14m
+        alertname: ClustersNotAnswering
+      - eval_time: 4m
+        alertname: ClustersWithStranger
+      - eval_time: 8m
+        alertname: ClustersWithStranger
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate }
+            exp_annotations:
+              summary: "clusters with another cluster at a member's address: 3; find them with quorate token list --state degraded, and replace that member"
+      - eval_time: 14m
+        alertname: ClustersWithMemberDown
+      - eval_time: 16m
+        alertname: ClustersWithMemberDown
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate }
+            exp_annotations:
+              summary: "clusters with a member that is down: 4; find them with quorate token list --state degraded, and start or replace it"
+
+  - name: one job scrapes two clusters, and a member of one is down
+    interval: 1m
+    input_series:
+      - series: up{job="etcd", token_hash="a", instance="a1"}
+        values: 0x5
+      - series: up{job="etcd", token_hash="a", instance="a2"}
+        values: 1x5
+      - series: up{job="etcd", token_hash="a", instance="a3"}
+        values: 1x5
+      - series: up{job="etcd", token_hash="b", instance="b1"}
+        values: 1x5
+      - series: up{job="etcd", token_hash="b", instance="b2"}
+        values: 1x5
+      - series: up{job="etcd", token_hash="b", instance="b3"}
+        values: 1x5
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: EtcdNoneMayFail
+        exp_alerts:
+          - exp_labels: { severity: page, job: etcd, token_hash: a }
+            exp_annotations:
+              summary: "members down: 1; the cluster cannot tolerate another failure, so start or replace them"
+
   - name: one front end loses the store, and later the other
     interval: 1m
     input_series:

@@ -46,7 +46,7 @@ export const purge = defineCommand({
     Deletion: { yes: withoutVariable(boolean("delete the tokens, instead of only counting them")) },
     ...COMMON_FLAGS,
   },
-  help: `quorate token purge: delete tokens and tombstones by network, label or age
+  help: `quorate token purge: delete tokens and tombstones by network, label, age or silence
 
 Usage: quorate token purge [FLAGS]
 
@@ -58,24 +58,39 @@ new, is in the middle of a bootstrap, belongs to a cluster that keeps reporting,
 was created with a key. A complete token is not protected, although its cluster may still need it,
 so never select tokens by age alone.
 
+--silent-for selects the open and DNS tokens whose cluster was seen running, and of which no member
+answers any more. It never selects a cluster that the service cannot look at, unless a sync has
+found it silent.
+
 A purge leaves no tombstone, so a running cluster creates its signed token again with its next
 report.
 `,
   examples: [
     "quorate token purge --label ci --older-than 1d --access-key-file admin.key",
+    "quorate token purge --silent-for 7d --access-key-file admin.key",
     "quorate token purge --network 203.0.113.0/24 --access-key-file admin.key",
     "quorate token purge --min-rejections 100 --newer-than 2h --include-protected --access-key-file admin.key",
   ],
   argumentWords: [],
   async run(values, _, { given }) {
-    const { network, largerThan, minRejections, label, olderThan, newerThan, includeProtected, yes } = values;
+    const {
+      network,
+      largerThan,
+      minRejections,
+      label,
+      olderThan,
+      newerThan,
+      silentFor,
+      includeProtected,
+      yes,
+    } = values;
     if (
-      [network, largerThan, minRejections, label, olderThan, newerThan].every(
+      [network, largerThan, minRejections, label, olderThan, newerThan, silentFor].every(
         (filter) => filter === undefined,
       )
     )
       throw new UsageError("no filter is set, so this would delete every token", {
-        advice: "add --label, --network, --larger-than or --min-rejections",
+        advice: "add --label, --silent-for, --network, --larger-than or --min-rejections",
       });
     const client = createAdminClient(values, given);
     const needsSums = largerThan !== undefined || minRejections !== undefined;
@@ -87,6 +102,7 @@ report.
       label,
       olderThanMs: olderThan,
       newerThanMs: newerThan,
+      silentForMs: silentFor,
       includeProtected,
       confirm: yes,
     });
@@ -104,7 +120,8 @@ report.
       counts,
       rows.length === 0 ? "No token matches" : `${formatEscapedTable([heads, ...rows])}\n\n${summary}`,
     );
-    if (total.tokens > 0 && !yes && label === undefined) printNote(`warning: ${UNLABELLED_PURGE_RISK}`);
+    if (total.tokens > 0 && !yes && label === undefined && silentFor === undefined)
+      printNote(`warning: ${UNLABELLED_PURGE_RISK}`);
     if (total.permanent)
       printNote(
         `warning: this includes ${plural(total.permanent, "permanent token")}: ${PERMANENT_DELETION_RISK}`,

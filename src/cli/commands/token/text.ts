@@ -2,6 +2,7 @@
 
 import type { TokenDetails, TokenSummary } from "#discovery-api/messages/admin-api.ts";
 import type { SettingChange } from "#discovery-api/messages/token-status.ts";
+import { formatProblem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
@@ -16,17 +17,20 @@ const UNITS = [
 
 /** The list truncates a problem to this many characters, and omits its advice. `token show` has the whole text. */
 const PROBLEM_LENGTH_MAX = 100;
+const VERSIONS_LENGTH_MAX = 30;
 
 /** Formats the table of `token list`. @param now Milliseconds since 1970. */
 export function formatTokenList(tokens: readonly TokenSummary[], now: number): string {
   return formatEscapedTable([
-    ["HASH", "LABEL", "KEY", "STATE", "MEMBERS", "AGE", "EXPIRES", "PROBLEM"],
+    ["HASH", "LABEL", "KEY", "STATE", "MEMBERS", "VERSION", "SEEN", "AGE", "EXPIRES", "PROBLEM"],
     ...tokens.map((token) => [
       token.hash,
       token.label,
       token.created_by,
-      token.kind === "dns" ? "in DNS" : (formatHealth(token, now) ?? token.state),
+      token.health ?? token.running?.state ?? token.state,
       formatMemberCount(token),
+      truncate(token.running?.versions.join(",") ?? "", VERSIONS_LENGTH_MAX),
+      formatLastContact(token, now),
       formatRoughDuration(now - Date.parse(token.created_at)),
       token.expires_at === undefined ? "never" : formatRoughDuration(Date.parse(token.expires_at) - now),
       token.problem && truncate(token.problem, PROBLEM_LENGTH_MAX),
@@ -34,10 +38,17 @@ export function formatTokenList(tokens: readonly TokenSummary[], now: number): s
   ]);
 }
 
-function formatMemberCount({ kind, registered, size, proxy_count: proxies }: TokenSummary): string {
-  if (kind === "dns") return String(size);
-  const members = `${Math.min(registered, size)}/${size}`;
+/** Counts the members that answer if the cluster is observed, and otherwise those that have registered. */
+function formatMemberCount({ kind, registered, size, proxy_count: proxies, running }: TokenSummary): string {
+  const isSeen = kind !== "signed" && running?.seen_at !== undefined;
+  const count = isSeen || kind === "dns" ? running?.answering : Math.min(registered, size);
+  const members = `${count === undefined ? "" : `${count}/`}${isSeen ? running.size : size}`;
   return proxies > 0 ? `${members}, ${plural(proxies, "proxy", "proxies")}` : members;
+}
+
+function formatLastContact({ running }: TokenSummary, now: number): string | undefined {
+  if (running?.seen_at === undefined) return undefined;
+  return running.contact ?? `${formatRoughDuration(now - Date.parse(running.seen_at))} ago`;
 }
 
 export function formatTokenDetails(token: TokenDetails): string {
@@ -50,14 +61,30 @@ export function formatTokenDetails(token: TokenDetails): string {
     ["State:", token.state === "complete" ? token.summary : `${token.state}: ${token.summary}`],
     ["Health:", formatHealth(token, Date.now())],
     ...(token.problems ?? []).map((problem) => ["Problem:", problem]),
+    ["Last contact:", token.observed && formatLastContact(token, Date.now())],
+    ["Problem:", token.observed && token.problem && formatProblem({ ...token, problem: token.problem })],
+    ["Unobserved:", token.observed?.problem],
     ["Backup:", token.last_backup_at],
     ["Created:", token.created_at],
     ["Reported:", token.reported_at],
     ["Expires:", token.expires_at ?? (token.permanent ? "never (permanent)" : "never")],
     ...token.warnings.map((warning) => ["Warning:", warning]),
   ].filter(([, value]) => value !== undefined);
+  const seen = token.observed?.seen_at === undefined ? [] : token.observed.members;
+  const present = [
+    ["MEMBER", "ID", "ROLE", "CONDITION", "VERSION", "PEER URLS", "CLIENT URLS"],
+    ...seen.map(({ name, id, role, condition, version, peer_urls, client_urls }) => [
+      name,
+      id,
+      role,
+      condition,
+      version,
+      peer_urls.join(","),
+      client_urls.join(","),
+    ]),
+  ];
   const members = [
-    ["MEMBER", "ID", "ROLE", "FROM", "PEER URLS"],
+    [seen.length === 0 ? "MEMBER" : "REGISTERED", "ID", "ROLE", "FROM", "PEER URLS"],
     ...token.members.map(({ name, id, role, from, peer_urls }) => [
       name,
       id,
@@ -81,7 +108,7 @@ export function formatTokenDetails(token: TokenDetails): string {
     ["REJECTED", "FROM", "TIME", "REASON"],
     ...token.refusals.map(({ name, address, time, reason }) => [name, address, time, reason]),
   ];
-  return [facts, members, conditions, refusals]
+  return [facts, present, seen.length > 0 && token.kind === "dns" ? [] : members, conditions, refusals]
     .filter((rows) => rows.length > 1)
     .map(formatEscapedTable)
     .join("\n\n");

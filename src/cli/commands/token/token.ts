@@ -38,7 +38,7 @@ const list = defineCommand({
     Filters: { ...TOKEN_FILTERS, limit: integer("stop after this many tokens", 1000, 1, 100_000) },
     ...COMMON_FLAGS,
   },
-  ...buildManual("list", "list tokens and their problems", "--state waiting"),
+  ...buildManual("list", "list tokens, their clusters and their problems", "--state degraded"),
   async run(values, _, { given }) {
     const { label, domain, state, refused, createdBy, olderThan, newerThan, limit } = values;
     const ages = { olderThanMs: olderThan, newerThanMs: newerThan };

@@ -1,11 +1,22 @@
 /** The parts of a token's page that offer commands: start the members, use the cluster, and query DNS. */
 
 import { html } from "hono/html";
+import { listClientTargets } from "#discovery/rules/client-targets.ts";
 import { isComplete, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { isInOwnDomain } from "#discovery/rules/dns-token.ts";
+import { formatEndpoint, isLocalHost, parseEndpoints } from "#discovery/rules/endpoint.ts";
+import { listMembersIn } from "#discovery/rules/fleet.ts";
+import type { Followed } from "#discovery/rules/follow/known-members.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { copyable, formatMessageHtml, type Markup, type Tab, tabs } from "#net/web/components.ts";
-import { getClientScheme, getPeerScheme, listKnownMembers } from "./planned-members.ts";
+import {
+  formatPlannedClientUrl,
+  getClientScheme,
+  getPeerScheme,
+  listKnownMembers,
+} from "./planned-members.ts";
 import { formatCheckCommands } from "./shell-commands.ts";
 import { renderClientCommands, renderJoinCommand } from "./signed-commands.ts";
 import {
@@ -80,20 +91,51 @@ function toElementId(label: string): string {
 export function renderUseSection(cluster: TokenCluster, context: CommandContext): Markup | undefined {
   if (!isComplete(cluster)) return undefined;
   if (cluster.kind === "signed") return renderClientCommands(cluster, context);
-  const known = listKnownMembers(cluster, context.defaultClientPort).slice(0, ENDPOINTS_MAX);
-  // The certificates of a cluster that booted from DNS usually have its members' names, and not their addresses.
-  const usesNames = cluster.kind === "dns" && getClientScheme(cluster) === "https";
-  const hosts = usesNames ? listPublishedHosts(cluster, context.domain) : undefined;
-  const members = known.map((member) => ({ ...member, host: hosts?.get(member.name) ?? member.host }));
+  const isSeen = cluster.observation?.seenAt !== undefined;
+  const urls = (isSeen ? listSeenClientUrls(cluster) : guessClientUrls(cluster, context)).slice(
+    0,
+    ENDPOINTS_MAX,
+  );
+  // These commands write a key, so they must not lead to another cluster.
+  if (urls.length === 0 || cluster.observation?.state === "superseded") return undefined;
+  const caveat = isSeen
+    ? ""
+    : " The service only knows their peer URLs, so change these endpoints if yours differ.";
   const programs = [
     ["quorate ctl", `${formatQuorateCommand(context)} ctl`],
     ["etcdctl", "etcdctl"],
   ].map(([label = "", program = ""]) => ({
     id: `check-${toElementId(label)}`,
     label,
-    content: copyable(formatCheckCommands(program, members), `Copy the commands for ${label}`),
+    content: copyable(formatCheckCommands(program, urls), `Copy the commands for ${label}`),
   }));
-  return html`<p class="hint">Check the members’ health, and store a key. The service only knows their peer URLs, so change these endpoints if yours differ.</p>${tabs("client", "Client", programs)}`;
+  return html`<p class="hint">Check the members’ health, and store a key.${caveat}</p>${tabs("client", "Client", programs)}`;
+}
+
+/**
+ * Returns a URL for each member of the client records. Certificates are made for the URL that a member advertises, so
+ * that wins, unless it only works on the member's own machine, or needs the token's DNS names without TLS.
+ */
+function listSeenClientUrls(cluster: Followed): readonly string[] {
+  return listClientTargets(toPublishedCluster(cluster), undefined).flatMap(({ id, endpoints }) => {
+    const member = cluster.observation?.members.find((each) => each.id === id);
+    const advertised = parseEndpoints(member?.clientUrls ?? []).filter(
+      (url) =>
+        !isLocalHost(url) && (url.scheme === "https" || !isInOwnDomain(cluster, url.host.toLowerCase())),
+    );
+    const best = advertised.find(({ port }) => port === endpoints[0]?.port) ?? advertised[0] ?? endpoints[0];
+    return best === undefined ? [] : formatEndpoint(best);
+  });
+}
+
+function guessClientUrls(cluster: Followed, context: CommandContext): readonly string[] {
+  // The certificates of a cluster that booted from DNS usually have its members' names, and not their addresses.
+  const usesNames = cluster.kind === "dns" && getClientScheme(cluster) === "https";
+  const hosts = usesNames ? listPublishedHosts(cluster, context.domain) : undefined;
+  const strangers = new Set(listMembersIn(cluster, "stranger").map(({ name }): string | undefined => name));
+  return listKnownMembers(cluster, context.defaultClientPort)
+    .filter(({ name }) => !strangers.has(name))
+    .map((member) => formatPlannedClientUrl({ ...member, host: hosts?.get(member.name) ?? member.host }));
 }
 
 export function renderDigCommand(context: CommandContext): Markup | "" {

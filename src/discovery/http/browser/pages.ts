@@ -2,6 +2,8 @@
 
 import { html, raw } from "hono/html";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { describeRunningCluster } from "#discovery/rules/fleet.ts";
+import { isFollowable } from "#discovery/rules/follow/known-members.ts";
 import { isSignedToken } from "#discovery/rules/signed/signed-only.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import type { Discovery } from "#discovery/service/service.ts";
@@ -24,6 +26,7 @@ import {
 } from "#net/web/page.ts";
 import { getNodeBindings, type HttpContext, type HttpServices } from "../context.ts";
 import type { HealthCheck } from "../monitoring.ts";
+import { buildObservedStatus } from "../observed-status.ts";
 import { getQueryParameters } from "../parameters.ts";
 import { getDiscoveryUrl } from "../paths.ts";
 import type { V2Rejection } from "../responses.ts";
@@ -142,10 +145,13 @@ export class BrowserPages {
   }
 
   #renderCluster(c: HttpContext, cluster: TokenCluster): PageContent {
-    const { options, discovery, dns, urls } = this.#services;
+    const { options, discovery, dns, follower, urls } = this.#services;
     const base = urls.getBaseUrl(c);
+    discovery.tokens.onInterest(cluster);
     return renderClusterPage({
       cluster,
+      observed: isFollowable(cluster) ? buildObservedStatus(this.#services, cluster) : undefined,
+      running: describeRunningCluster(cluster, discovery.systemNow(), follower),
       base,
       root: getRelativeRoot(c.req.url),
       discoveryUrl: getDiscoveryUrl(cluster, base),

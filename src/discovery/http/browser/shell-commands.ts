@@ -116,10 +116,10 @@ export function formatNewTokenCommand(
  * Returns commands that check a cluster and store a key. etcdctl rejects `--endpoints` in a shell that has exported the
  * variable, so they neither use the flag nor export the variable.
  */
-export function formatCheckCommands(program: string, members: readonly PlannedMember[]): string {
-  const endpoints = quoteForShell(members.map(formatPlannedClientUrl).join(","));
+export function formatCheckCommands(program: string, urls: readonly string[]): string {
+  const endpoints = quoteForShell(urls.join(","));
   const tls =
-    members[0]?.clientScheme === "https" ? " --cacert ca.pem --cert client.pem --key client.key" : "";
+    urls[0]?.startsWith("https:") === true ? " --cacert ca.pem --cert client.pem --key client.key" : "";
   const client = joinContinuationLines([`ETCDCTL_ENDPOINTS=${endpoints}`, program + tls]);
   return `${client} endpoint health\n${client} put greeting hello`;
 }

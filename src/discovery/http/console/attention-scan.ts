@@ -23,6 +23,10 @@ export const SCAN_LIMITS = {
  * the time.
  */
 const REST_FACTOR = 4;
+/** Lower ranks are listed first. Tests leave many silent clusters behind, which must not bury the others. */
+const RANKS = { fault: 0, incomplete: 1, silent: 2, unused: undefined } as const;
+
+type Scanned = Pick<Discovery, "tokens" | "observed" | "systemNow">;
 
 export interface AttentionResult {
   /**
@@ -39,7 +43,10 @@ export interface AttentionResult {
   readonly readAt: number;
 }
 
-interface FoundCluster extends Pick<TokenCluster, "token" | "createdAt"> {
+interface FoundCluster {
+  readonly token: Token;
+  /** When the token was created, or its cluster was last seen. */
+  readonly time: number;
   readonly isOwn: boolean;
   readonly rank: number;
 }
@@ -51,16 +58,16 @@ interface ScanOptions {
 }
 
 function compareUrgency(a: FoundCluster, b: FoundCluster): number {
-  return Number(b.isOwn) - Number(a.isOwn) || a.rank - b.rank || b.createdAt - a.createdAt;
+  return Number(b.isOwn) - Number(a.isOwn) || a.rank - b.rank || b.time - a.time;
 }
 
-/** Returns 0 for a fault, 1 for a cluster that lacks members, and undefined if it needs no attention. */
+/** Returns undefined if the token needs no attention. */
 export function rankAttention(cluster: TokenCluster, now: number): number | undefined {
-  return { fault: 0, incomplete: 1, unused: undefined }[findTokenProblem(cluster, now)?.kind ?? "unused"];
+  return RANKS[findTokenProblem(cluster, now)?.kind ?? "unused"];
 }
 
 export class AttentionScan {
-  readonly #discovery: Pick<Discovery, "tokens" | "systemNow">;
+  readonly #discovery: Scanned;
   readonly #logger: Logger;
   readonly #isPublic: boolean;
   readonly #limits: typeof SCAN_LIMITS;
@@ -69,7 +76,7 @@ export class AttentionScan {
   #awaited: Promise<AttentionResult> | undefined;
   #nextAt = 0;
 
-  constructor(discovery: Pick<Discovery, "tokens" | "systemNow">, logger: Logger, options: ScanOptions) {
+  constructor(discovery: Scanned, logger: Logger, options: ScanOptions) {
     this.#discovery = discovery;
     this.#logger = logger;
     this.#isPublic = options.isPublic;
@@ -111,6 +118,7 @@ export class AttentionScan {
   async #scan(onLarge: (first: AttentionResult) => void): Promise<AttentionResult> {
     const { stepTokens, listedMax } = this.#limits;
     const readAt = this.#discovery.systemNow();
+    const { isLoading } = this.#discovery.observed;
     let found: FoundCluster[] = [];
     let count = 0;
     let ownCount = 0;
@@ -119,20 +127,30 @@ export class AttentionScan {
       tokens: selectUrgent().map(({ token }) => token),
       count,
       ownCount,
-      isReading: false,
+      isReading: isLoading,
       readAt,
     });
+    const add = (token: Token, rank: number, time: number, createdBy: string | undefined): void => {
+      const isOwn = !this.#isPublic || createdBy !== undefined;
+      count++;
+      if (isOwn) ownCount++;
+      found.push({ token, time, isOwn, rank });
+      if (found.length === 2 * listedMax) found = selectUrgent();
+    };
+    // The metrics count the same entries, so the console and the alerts agree.
+    const observed = new Set<Token>();
+    for (const [token, { fault, seenAt, createdBy }] of this.#discovery.observed.list()) {
+      if (fault === undefined) continue;
+      observed.add(token);
+      add(token, RANKS[fault.kind === "silent" ? "silent" : "fault"], seenAt, createdBy);
+    }
     let cursor: string | undefined;
     do {
       const step = await this.#discovery.tokens.list({ skipsOrdinary: true, limit: stepTokens, cursor });
       for (const cluster of step.clusters) {
         const rank = rankAttention(cluster, readAt);
-        if (rank === undefined) continue;
-        const isOwn = !this.#isPublic || cluster.createdBy !== undefined;
-        count++;
-        if (isOwn) ownCount++;
-        found.push({ token: cluster.token, createdAt: cluster.createdAt, isOwn, rank });
-        if (found.length === 2 * listedMax) found = selectUrgent();
+        if (rank !== undefined && !observed.has(cluster.token))
+          add(cluster.token, rank, cluster.createdAt, cluster.createdBy);
       }
       if (cursor === undefined && step.next !== undefined) onLarge(summarize());
       cursor = step.next;

@@ -115,7 +115,7 @@ export function createConsole(services: HttpServices): App {
     "/admin/token",
     withToken((c, cluster, id) => {
       const notice = getQueryParameters(c).has("extended") ? banner("good", "Token extended", html``) : "";
-      return serveConsolePage(c, renderTokenPage(cluster, id, getRootPath(c), notice, discovery.systemNow()));
+      return serveConsolePage(c, renderTokenPage(services, cluster, id, getRootPath(c), notice));
     }),
   );
   app.on(
@@ -164,7 +164,7 @@ function usesScan({ filter, search }: ListQuery): boolean {
 }
 
 async function loadListView(
-  { discovery }: HttpServices,
+  { discovery, follower }: HttpServices,
   c: HttpContext,
   links: TokenLinks,
   attention: AttentionResult | undefined,
@@ -179,7 +179,11 @@ async function loadListView(
       ? await searchStore(discovery, { ...query, after }, size)
       : await selectAttention(discovery, listed, after, size);
   const stats = await readStats(discovery);
+  // Only the last week's clusters are counted, so the other states get no number.
+  const observed = stats && !discovery.observed.isLoading ? discovery.observed.count().states : undefined;
   const counts = {
+    healthy: observed && observed.healthy + discovery.health.healthy,
+    degraded: observed && observed.degraded + discovery.health.degraded,
     all: stats?.clusters,
     attention: attention?.isReading === false ? attention.count : undefined,
     waiting: stats && stats.clusters - stats.complete,
@@ -193,6 +197,7 @@ async function loadListView(
     query,
     links,
     counts,
+    watcher: follower,
     clusters,
     next: next && links.encrypt(next),
     notice,

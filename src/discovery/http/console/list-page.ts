@@ -3,6 +3,7 @@
 import { html } from "hono/html";
 import { listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { getWantedSize, listCurrentVoters } from "#discovery/rules/current-members.ts";
+import { describeRunningCluster, getRunningState, type Watcher } from "#discovery/rules/fleet.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { assessTokenHealth, getPhase, type Phase } from "#discovery/rules/phase.ts";
 import { describeRoles } from "#discovery-api/messages/describe-roles.ts";
@@ -12,6 +13,7 @@ import { badge, banner, type Markup, type Tone } from "#net/web/components.ts";
 import type { PageContent } from "#net/web/page.ts";
 import { formatCount } from "../browser/activity-view.ts";
 import { getHealthBadgeText } from "../browser/health-view.ts";
+import { formatVersions, OBSERVED_STATES, renderLastContact } from "../browser/observed-view.ts";
 import { renderTimeAgo } from "../browser/time-text.ts";
 import { countRegistered } from "../status.ts";
 import { findTokenProblem } from "../token-summary.ts";
@@ -25,7 +27,8 @@ export interface ListView {
   readonly query: ListQuery;
   readonly links: TokenLinks;
   /** A filter has no number until all its tokens have been counted. */
-  readonly counts: Readonly<Record<TokenFilter, number | undefined>>;
+  readonly counts: Readonly<Partial<Record<TokenFilter, number | undefined>>>;
+  readonly watcher: Watcher | undefined;
   readonly clusters: readonly TokenCluster[];
   /** The `after` of the next page. Undefined on the last page. */
   readonly next: string | undefined;
@@ -42,7 +45,17 @@ const SCAN_AGE_MS_MIN = 60_000;
 /** A longer list of members' names is truncated. */
 const NAMES_LENGTH_MAX = 60;
 const OTHER_TOKENS_MAX = 10;
-const FILTER_NAMES = { all: "All", attention: "Needs attention", waiting: "Waiting", complete: "Complete" };
+const FILTER_NAMES = {
+  all: "All",
+  attention: "Needs attention",
+  waiting: "Waiting",
+  complete: "Complete",
+  healthy: "Healthy",
+  degraded: "Degraded",
+  silent: "Silent",
+  superseded: "Superseded",
+  unobserved: "Unobserved",
+};
 const NO_TOKENS = html`<p class="empty">There are no tokens yet.</p>`;
 
 /** Returns the list's path and query, relative to the root. */
@@ -140,11 +153,16 @@ export function renderStatusBadge(cluster: TokenCluster, now: number): Markup {
   const health = assessTokenHealth(cluster, now);
   if (health !== undefined && (health.state !== "healthy" || kind === undefined))
     return badge(...getHealthBadgeText(health));
+  const state = health === undefined ? getRunningState(cluster, now) : undefined;
+  if (state !== undefined && (state !== "unobserved" || kind === undefined)) {
+    const [tone, label] = OBSERVED_STATES[state];
+    return badge(state === "silent" && kind === undefined ? "neutral" : tone, label);
+  }
   if (kind === "fault") return badge("bad", "Problem");
   const badges: Record<Phase, [Tone, string]> = {
     waiting: kind === "incomplete" ? ["warning", "Incomplete"] : ["pending", "Waiting"],
-    complete: ["good", "Complete"],
-    listed: ["good", "In DNS"],
+    complete: OBSERVED_STATES.unobserved,
+    listed: OBSERVED_STATES.unobserved,
     founding: ["pending", "Waiting for founders"],
     abandoned: ["warning", "Never formed"],
     // An unhealthy cluster got its badge above. In these phases, we only get here if it is healthy but lacks a member.
@@ -155,23 +173,19 @@ export function renderStatusBadge(cluster: TokenCluster, now: number): Markup {
 }
 
 function renderTable(view: ListView): Markup {
-  return html`<table class="tokens"><thead><tr><th>Token</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${view.clusters.map((cluster) => renderRow(cluster, view))}</tbody></table>`;
+  return html`<table class="tokens"><thead><tr><th>Token</th><th>Status</th><th>Members</th><th>Last contact</th><th>Created</th></tr></thead><tbody>${view.clusters.map((cluster) => renderRow(cluster, view))}</tbody></table>`;
 }
 
-function renderRow(cluster: TokenCluster, { root, now, links }: ListView): Markup {
+function renderRow(cluster: TokenCluster, { root, now, links, watcher }: ListView): Markup {
   const { createdBy, createdFrom } = cluster;
   const hash = hashToken(cluster.token);
   const name = findClusterName(cluster);
   const proxies = listProxies(cluster).length;
+  const running = describeRunningCluster(cluster, now, watcher);
   const members =
-    proxies > 0 || cluster.kind === "dns"
-      ? describeRoles(getWantedSize(cluster), proxies)
+    running !== undefined && cluster.kind !== "signed"
+      ? describeRoles(running.size, proxies)
       : `${countRegistered(cluster)} of ${getWantedSize(cluster)}`;
   const reason = truncate(findTokenProblem(cluster, now)?.text ?? "", REASON_LENGTH_MAX);
-  const { state, checkedAt } = assessTokenHealth(cluster, now) ?? {};
-  const age =
-    checkedAt === undefined || state === "silent"
-      ? ""
-      : html`${reason && ", "}checked ${renderTimeAgo(checkedAt, now)}`;
-  return html`<tr><td><a href="${root}admin/token?id=${links.createId(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${renderStatusBadge(cluster, now)}<small>${toPrintable(reason)}${age}</small></td><td>${members}</td><td>${renderTimeAgo(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
+  return html`<tr><td><a href="${root}admin/token?id=${links.createId(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${renderStatusBadge(cluster, now)}<small>${toPrintable(reason)}</small></td><td>${members}<small>${running && formatVersions(running)}</small></td><td>${running && renderLastContact(running, now)}</td><td>${renderTimeAgo(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
 }

@@ -1,12 +1,13 @@
 /** Selects the tokens for one page of the list, in the store's own order. */
 
 import { setImmediate } from "node:timers/promises";
+import { STATES } from "#discovery/rules/admin-parameters.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { parseSearch } from "#discovery/rules/search-words.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { type AttentionResult, rankAttention } from "./attention-scan.ts";
 
-export const FILTERS = ["all", "attention", "waiting", "complete"] as const;
+export const FILTERS = ["all", "attention", ...STATES] as const;
 export type TokenFilter = (typeof FILTERS)[number];
 
 export interface ListQuery {
@@ -41,7 +42,7 @@ export async function searchStore(
   { filter, search, after }: ListQuery,
   size: number,
 ): Promise<TokenSelection> {
-  const state = filter === "waiting" || filter === "complete" ? filter : undefined;
+  const state = STATES.find((each) => each === filter);
   const query = { state, words: parseSearch(search), isNewestFirst: true };
   const isWanted = (cluster: TokenCluster): boolean =>
     filter !== "attention" || rankAttention(cluster, discovery.systemNow()) !== undefined;

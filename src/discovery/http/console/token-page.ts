@@ -9,6 +9,8 @@ import {
   type TokenCluster,
 } from "#discovery/rules/cluster.ts";
 import { hasReported, listCurrentMembers } from "#discovery/rules/current-members.ts";
+import { describeAnswers, describeRunningCluster } from "#discovery/rules/fleet.ts";
+import { isFollowable } from "#discovery/rules/follow/known-members.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import { assessTokenHealth } from "#discovery/rules/phase.ts";
@@ -21,7 +23,10 @@ import type { PageContent } from "#net/web/page.ts";
 import { sortByName } from "#net/web/sort-by-name.ts";
 import { renderAnnouncementList } from "../browser/announcement-list.ts";
 import { renderMemberHealth, renderProblemsBanner, renderReportAge } from "../browser/health-view.ts";
+import { renderLastContact, renderObservedRow, renderUnobservedBanner } from "../browser/observed-view.ts";
 import { renderDate } from "../browser/time-text.ts";
+import type { HttpServices } from "../context.ts";
+import { buildObservedStatus } from "../observed-status.ts";
 import { getTokenPath } from "../paths.ts";
 import { summarizeMembers } from "../status.ts";
 import { findTokenProblem } from "../token-summary.ts";
@@ -32,14 +37,16 @@ const EXTENSIONS = { "1d": "1 day", "7d": "7 days", "30d": "30 days", "365d": "1
 const MEMBERS_MAX = 9;
 const URLS_LENGTH_MAX = 200;
 
-/** @param now Milliseconds since 1970. */
 export function renderTokenPage(
+  services: HttpServices,
   cluster: TokenCluster,
   id: string,
   root: string,
   notice: Markup | "",
-  now: number,
 ): PageContent {
+  const now = services.discovery.systemNow();
+  const running = describeRunningCluster(cluster, now, services.follower);
+  const observed = isFollowable(cluster) ? buildObservedStatus(services, cluster) : undefined;
   const { token, kind, createdAt, createdBy, createdFrom, settings } = cluster;
   const expiresAt = getExpiry(cluster);
   const title = getDisplayName(cluster);
@@ -58,28 +65,27 @@ export function renderTokenPage(
     "Created with key": renderSearchLink("key", createdBy),
     "Created from": renderSearchLink("from", createdFrom),
     Created: renderDate(createdAt),
+    "Last contact": running && renderLastContact(running, now),
     Expires:
       expiresAt === undefined ? `never${isPermanent(cluster) ? " (permanent)" : ""}` : renderDate(expiresAt),
   }).filter(([, value]) => value !== undefined);
-  const renderMachines = (
-    heading: string,
-    all: readonly Pick<ReportedMember, "id" | "name" | "peerUrls">[],
-  ): Markup | "" => {
-    if (all.length === 0) return "";
-    const rows = sortByName(all.slice(0, MEMBERS_MAX)).map(
-      ({ id: member, name, peerUrls }) =>
-        html`<li><b>${toPrintable(name) || "New member"}</b><span class="url">${toPrintable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span>${health && renderMemberHealth(cluster, health, member)}</li>`,
-    );
-    const hidden = all.length - rows.length;
-    return html`<section><h2>${heading}</h2><ol class="members brief">${rows}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`;
-  };
+  const renderRow = ({
+    id: member,
+    name,
+    peerUrls,
+  }: Pick<ReportedMember, "id" | "name" | "peerUrls">): Markup =>
+    html`<li><b>${toPrintable(name) || "New member"}</b><span class="url">${toPrintable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span>${health && renderMemberHealth(cluster, health, member)}</li>`;
+  const members =
+    observed?.seen_at === undefined
+      ? renderMachines("Members", listCurrentMembers(cluster), renderRow)
+      : renderMachines("Members", observed.members, renderObservedRow);
   const announced = renderAnnouncementList(cluster, now);
   const clusterPage = root + getTokenPath(cluster).slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
-<h1>${title}</h1><p>${renderStatusBadge(cluster, now)} ${health ? renderReportAge(cluster, health, now) : formatMessageHtml(summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the token&rsquo;s page</a></p>
-${notice}${health && renderProblemsBanner(health, root)}${isOwnFault ? banner("bad", "This token needs attention", formatMessageHtml(toPrintable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
+<h1>${title}</h1><p>${renderStatusBadge(cluster, now)} ${health ? renderReportAge(cluster, health, now) : formatMessageHtml((running && describeAnswers(running)) ?? summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the token&rsquo;s page</a></p>
+${notice}${renderUnobservedBanner(observed)}${health && renderProblemsBanner(health, root)}${isOwnFault ? banner("bad", "This token needs attention", formatMessageHtml(toPrintable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
 <dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
-${renderMachines("Members", listCurrentMembers(cluster))}${renderMachines("Proxies", listProxies(cluster))}
+${members}${renderMachines("Proxies", listProxies(cluster), renderRow)}
 ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
 <div class="actions">${
     expiresAt === undefined
@@ -87,6 +93,17 @@ ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
       : html`<form action="${root}admin/extend"><input type="hidden" name="id" value="${id}"><select name="by" aria-label="Time to add">${Object.entries(EXTENSIONS).map(([value, text]) => html`<option value="${value}"${value === "7d" ? " selected" : ""}>${text}</option>`)}</select><button>Extend…</button></form>`
   }<a class="button danger" href="${root}admin/delete?id=${id}">Delete…</a></div>`;
   return { title, main };
+}
+
+function renderMachines<T extends { readonly name: string }>(
+  heading: string,
+  all: readonly T[],
+  renderRow: (machine: T) => Markup,
+): Markup | "" {
+  if (all.length === 0) return "";
+  const rows = sortByName(all.slice(0, MEMBERS_MAX)).map(renderRow);
+  const hidden = all.length - rows.length;
+  return html`<section><h2>${heading}</h2><ol class="members brief">${rows}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`;
 }
 
 /**

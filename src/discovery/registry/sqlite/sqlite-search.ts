@@ -9,6 +9,13 @@ import { type RecordRow, SELECT_RECORD } from "./sqlite-rows.ts";
 const WINDOW_ROWS = 200;
 /** The number of rows per call for a zone transfer. It is lower, because a transfer loads every row. */
 const WALK_ROWS = 50;
+/** The record of an ordinary token has this text if its cluster is in that state. */
+const OBSERVED_TEXTS: Partial<Record<NonNullable<TokenQuery["state"]>, string>> = {
+  healthy: '"state":"seen"',
+  degraded: '"state":"seen"',
+  silent: '"state":"silent"',
+  superseded: '"state":"superseded"',
+};
 
 /**
  * Searches the rows after the creation index `after`, which is 0 at the start, in either direction. `until` is the last
@@ -42,6 +49,7 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
        AND state = ifnull(:state, state) AND NOT (:skipsOrdinary AND is_ordinary) AND instr(search_text, :word)
        AND NOT EXISTS (SELECT 1 FROM json_each(:others) WHERE NOT instr(search_text, value))
        AND (:recordText IS NULL OR instr(record, :recordText))
+       AND (:observedText IS NULL OR NOT is_ordinary OR instr(record, :observedText))
      ${order}`,
   );
   return (after, query) => {
@@ -49,7 +57,9 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
     const end = until ?? (isDescending ? 0 : Number.MAX_SAFE_INTEGER);
     const skipsOrdinary = query.skipsOrdinary || query.refused ? 1 : 0;
     const [word = "", ...others] = listWords(query);
-    const filters = { state: query.state ?? null, skipsOrdinary, word, others: JSON.stringify(others) };
+    const state = query.state === "waiting" || query.state === "complete" ? query.state : null;
+    const observedText = (query.state && OBSERVED_TEXTS[query.state]) ?? null;
+    const filters = { state, observedText, skipsOrdinary, word, others: JSON.stringify(others) };
     return {
       rows: candidates.iterate({ after, end, recordText: query.recordText ?? null, ...filters }),
       until,

@@ -46,6 +46,8 @@ export const OBSERVATION = v.object({
   absent: URLS,
   /** When a majority last answered, in milliseconds since 1970. While the state is `seen`, it can be an hour behind. */
   seenAt: v.optional(v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15))),
+  /** When the state changed to `silent`. It is long after `seenAt` if nobody was looking in between. */
+  lostAt: v.optional(v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15))),
 });
 
 export type Observation = InferReadonly<typeof OBSERVATION>;

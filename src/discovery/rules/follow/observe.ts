@@ -104,6 +104,7 @@ export function observe(cluster: Followed, look: Look, last = NO_MEMORY): Observ
     down,
     foreign: addresses.filter((url) => (strangers.has(url) && state !== "superseded") || isStillForeign(url)),
     seenAt: view ? now : (state !== old.state && memory.seenAt) || old.seenAt,
+    lostAt: state !== "silent" ? undefined : old.state === "silent" ? old.lostAt : now,
   };
   return { observation: keepIfSame(stored, next), memory, outcome };
 }

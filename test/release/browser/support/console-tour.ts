@@ -1,6 +1,7 @@
 /** Every page and state of the console. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { tourFleet } from "./fleet-tour.ts";
 import type { Service } from "./service.ts";
 import { KEY, withService } from "./service-tour.ts";
 import type { Visitor } from "./tour.ts";
@@ -15,6 +16,7 @@ export async function tourConsole(visitor: Visitor): Promise<void> {
     writeFileSync(keys, `ops ${KEY}`);
     const flags = [`--admin-key=${keys}`, "--dns-allow-domain=example.com", "--trust-proxy=127.0.0.1"];
     await withService(flags, (it) => tour(visitor, it));
+    await tourFleet(visitor, keys, KEY);
   });
 }
 

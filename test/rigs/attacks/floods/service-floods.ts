@@ -86,6 +86,7 @@ const ROUTES: HttpTable = [
   ["GET /about"],
   ["GET /.well-known/security.txt"],
   [`GET /admin/tokens?limit=${PAGE_TOKENS_MAX}`, ADMIN],
+  ["GET /admin/targets", ADMIN],
   ["GET /admin/storage", ADMIN],
   ["POST /admin/storage/purge?newer-than=1h", ADMIN],
   ["GET /admin/tokens/{token}", ADMIN],

@@ -16,11 +16,11 @@ vi.mock("#etcd-api/peers/peer-requests.ts");
 const HOUR_S = 3600;
 const DAY_S = 24 * HOUR_S;
 
-/** A service with one token, whose only member runs on machine 1. */
-async function startFollowing() {
+/** A service with one token, whose members run on these machines. */
+async function startFollowing(machines = [1]) {
   const { app, discovery, registry, clock, createToken, put } = await openHarness({ trustsClients: true });
   const lan = new Lan();
-  const [member] = lan.found([1]).members;
+  const { members } = lan.found(machines);
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const startedAt = clock.now;
   vi.spyOn(performance, "now").mockImplementation(() => clock.now - startedAt);
@@ -49,8 +49,9 @@ async function startFollowing() {
     vi.useRealTimers();
     vi.restoreAllMocks();
   });
-  const path = await createToken("?size=1");
-  await put(`${path}/${formatId(member?.id ?? 0n)}`, `m1=${lan.getPeerUrl(1)}`);
+  const path = await createToken(`?size=${members.length}`);
+  for (const { id, name, peerUrls } of members)
+    await put(`${path}/${formatId(id)}`, `${name}=${peerUrls[0]}`);
 
   /** Lets time pass in steps, and returns how many looks there were. */
   const countLooks = async (seconds: number, stepSeconds = 1) => {
@@ -101,6 +102,18 @@ test("a silent cluster is asked less and less often, and after a week only when 
   await readState();
   expect(await countLooks(40, 10)).toBe(4);
   expect(await readState()).toBe("healthy");
+});
+
+test("a member that outlives its cluster's majority by an hour is then found to be down too", async () => {
+  const { lan, discovery, countLooks } = await startFollowing([1, 2, 3]);
+  await countLooks(1);
+  lan.stop(2, 3);
+  await countLooks(60, 10);
+  await countLooks(HOUR_S, 60);
+  expect(discovery.observed.count().faults).toMatchObject({ lost_majority: 1, silent: 0 });
+  lan.stop(1);
+  await countLooks(HOUR_S, 60);
+  expect(discovery.observed.count().faults).toMatchObject({ lost_majority: 0, silent: 1 });
 });
 
 test("after a demand for a certificate, reading the token brings one look an hour", async () => {

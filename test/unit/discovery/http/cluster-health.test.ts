@@ -123,11 +123,11 @@ test("the metrics, the token list and the console follow clusters that degrade, 
   await expect.poll(counts).toBe("1 healthy, 1 degraded, 1 silent");
   expect(await names("?filter=attention")).toBe("sick,old");
   expect(await console("list")).toMatch(
-    /Needs attention <b>2<.*m2 is unreachable, checked .*no member has reported since/s,
+    /Needs attention <b>2<.*m2 is unreachable<.*?etcd [^<]+<\/small><\/td><td><time[^>]+>10 minutes ago.*no member has reported since/s,
   );
   const list = formatTokenList(((await json("/admin/tokens")) as TokenList).tokens, clock.now);
-  expect(list).toMatch(/sick .* degraded \(checked 10m ago\) .* m2 is unreachable$/m);
-  expect(list).toMatch(/old .* silent \(checked 15m ago\) /);
+  expect(list).toMatch(/sick .* degraded +3\/3 +3\.5\.16 +10m ago .* m2 is unreachable$/m);
+  expect(list).toMatch(/old .* silent .* 15m ago /);
 
   await Promise.all([old.report(), sick.report()]);
   await expect.poll(counts).toBe("3 healthy, 0 degraded, 0 silent");

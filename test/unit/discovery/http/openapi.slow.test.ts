@@ -146,6 +146,7 @@ test("every described operation succeeds as described, and reads exactly its des
     for (const query of ["signed", "status"]) await send(200, `GET /{token}?${query}`, signed);
   }
   for (const query of ["", "limit=1"]) await send(200, `GET /admin/tokens?${query}`);
+  await send(200, "GET /admin/targets");
   await send(200, "GET /admin/storage");
   await send(200, "POST /admin/storage/purge?label=a");
   await send(200, "GET /admin/tokens/{token}", values);

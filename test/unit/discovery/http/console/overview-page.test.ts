@@ -50,7 +50,7 @@ test("the overview opens with the clusters, by label or members, and proxies are
   for (const n of [1, 2, 3, 4, 5, 6]) await put(`${path}/a${n}`, `<m${n}>=http://10.0.1.${n}:2380`);
   const page = await read();
   expect(page).toMatch(/All systems operational.*>payments<.*>Certificate</s);
-  expect(page).toMatch(/>&lt;m1&gt;, &lt;m2&gt;, &lt;m3&gt;<.*Complete.*>3 members, 3 proxies</s);
+  expect(page).toMatch(/>&lt;m1&gt;, &lt;m2&gt;, &lt;m3&gt;<.*Unobserved.*>3 members, 3 proxies</s);
   const id = /token\?id=(\w+)">&lt;m1/.exec(page)?.[1];
   expect(await read(`/token?id=${id}`)).toMatch(/>Proxies<.*&lt;m4&gt;/s);
 });

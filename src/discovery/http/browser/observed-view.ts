@@ -1,0 +1,88 @@
+/** What has been seen of the cluster of an open token or a DNS token, for its own page and for the console. */
+
+import { html } from "hono/html";
+import { describeAnswers } from "#discovery/rules/fleet.ts";
+import type { RunningCluster } from "#discovery-api/messages/admin-api.ts";
+import type {
+  ObservedCondition,
+  ObservedState,
+  StatusObserved,
+  StatusObservedMember,
+} from "#discovery-api/messages/token-status.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
+import { truncate } from "#lib/truncate.ts";
+import { badge, banner, formatMessageHtml, type Markup, type Tone } from "#net/web/components.ts";
+import { renderTimeAgo } from "./time-text.ts";
+
+/** Members choose their names, versions and URLs, so longer ones are truncated. */
+const TEXT_LENGTH_MAX = 200;
+const BADGES: Readonly<Record<ObservedCondition, Parameters<typeof badge>>> = {
+  answers: ["good", "Answers"],
+  down: ["bad", "Down"],
+  stranger: ["bad", "Other cluster"],
+  unstarted: ["pending", "Not started"],
+  absent: ["warning", "Not a member"],
+  unknown: ["neutral", "Unknown"],
+};
+export const OBSERVED_STATES: Readonly<Record<ObservedState, [Tone, string]>> = {
+  healthy: ["good", "Healthy"],
+  degraded: ["warning", "Degraded"],
+  silent: ["bad", "Silent"],
+  superseded: ["neutral", "Superseded"],
+  unobserved: ["neutral", "Unobserved"],
+};
+
+/** Returns a page's heading, or undefined if nothing is known about the cluster. */
+export function describeObserved(
+  running: RunningCluster,
+  now: number,
+): [tone: Tone, title: string, detail: Markup] | undefined {
+  const { state, answering, seen_at } = running;
+  if (state === "unobserved" && seen_at === undefined) return undefined;
+  const [tone, label] = OBSERVED_STATES[state];
+  const title =
+    state === "silent" && answering !== 0
+      ? "The cluster has lost its majority"
+      : `The cluster is ${label.toLowerCase()}`;
+  const answers = describeAnswers(running) ?? "its members may have changed since it was last seen";
+  const contact = html`Last contact: ${renderLastContact(running, now)}.`;
+  return [tone, title, html`${formatMessageHtml(answers)} ${contact}`];
+}
+
+export function renderLastContact({ contact, seen_at }: RunningCluster, now: number): Markup | string {
+  return contact ?? (seen_at === undefined ? "never" : renderTimeAgo(Date.parse(seen_at), now));
+}
+
+export function formatVersions({ versions }: RunningCluster): string {
+  return versions.length === 0 ? "" : `etcd ${shorten(versions.join(", "))}`;
+}
+
+/** Says why the cluster is unobserved, and what to do. */
+export function renderUnobservedBanner(observed: StatusObserved | undefined): Markup | "" {
+  if (observed?.problem === undefined) return "";
+  const title = "This service does not know whether the members are running";
+  return banner("neutral", title, formatMessageHtml(observed.problem));
+}
+
+export function renderObservedRow(member: StatusObservedMember): Markup {
+  const { name, peer_urls, condition } = member;
+  return html`<li><b>${shorten(name) || "New member"}</b><span class="url">${shorten(peer_urls.join(" "))}</span><small class="hint">${listFacts(member)}</small>${badge(...BADGES[condition])}</li>`;
+}
+
+/** For a row whose last column has buttons. */
+export function renderObservedLine(member: StatusObservedMember): Markup {
+  return html`<small class="hint">${badge(...BADGES[member.condition])} ${listFacts(member)}</small>`;
+}
+
+function listFacts({ role, version, client_urls }: StatusObservedMember): string {
+  const facts = [
+    role === "learner" && "Learner",
+    version && `etcd ${shorten(version)}`,
+    client_urls.length > 0 && `clients at ${shorten(client_urls.join(" "))}`,
+  ];
+  return facts.filter(Boolean).join(" · ");
+}
+
+function shorten(text: string): string {
+  return toPrintable(truncate(text, TEXT_LENGTH_MAX));
+}

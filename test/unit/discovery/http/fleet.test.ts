@@ -1,0 +1,284 @@
+/** What owners and operators see of running clusters. The looks are made up, so nothing connects to a member. */
+import { expect, test } from "vitest";
+import { formatTokenDetails, formatTokenList } from "#cli/commands/token/text.ts";
+import { startSession } from "#discovery/http/console/sign-in.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import type { Followed } from "#discovery/rules/follow/known-members.ts";
+import type { Look, LookMemory } from "#discovery/rules/follow/observe.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
+import type { TargetGroup } from "#discovery/rules/scrape-targets.ts";
+import type { PurgeResult, TokenDetails, TokenList } from "#discovery-api/messages/admin-api.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
+import { computeClusterId } from "#etcd-api/proto/member-id.ts";
+import { descriptor, reportWithHealth } from "../support/signed-messages.ts";
+import { ADMIN_KEY, writeSecretFile } from "../support/start-service.ts";
+import { openHarness } from "./harness.ts";
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const ORIGIN = "http://quorate.test";
+const FOUNDERS = [1, 2, 3];
+
+function createMember(n: number, more?: Partial<Member>): Member {
+  const urls = { peerUrls: [`http://10.0.0.${n}:2380`], clientUrls: [`http://10.0.0.${n}:4001`] };
+  return { id: BigInt(n), name: `m${n}`, ...urls, isLearner: false, ...more };
+}
+
+interface Scene extends Pick<Look, "sync" | "locked" | "isClaimed"> {
+  readonly members?: readonly Member[];
+  /** The addresses at which another cluster answers. */
+  readonly strangers?: readonly number[];
+  readonly clusterId?: bigint;
+}
+
+async function open() {
+  const follower = { mayLook: true, mayLookAt: () => follower.mayLook };
+  const harness = await openHarness({
+    access: { adminKeyFile: writeSecretFile(`ops ${ADMIN_KEY}`) },
+    console: { follower },
+  });
+  const { app, clock, discovery } = harness;
+  discovery.observed.start();
+  await expect.poll(() => discovery.observed.isLoading).toBe(false);
+  const [cookie = ""] = startSession(ORIGIN, "ops", ADMIN_KEY).split(";");
+  const read = async (path: string): Promise<string> =>
+    (await app.request(ORIGIN + path, { headers: { cookie, accept: "text/html" } })).text();
+  const ask = async <T>(path: string, method = "GET"): Promise<T> => {
+    const headers = { authorization: `Bearer ${ADMIN_KEY}` };
+    return (await (await app.request(`/admin/${path}`, { method, headers })).json()) as T;
+  };
+
+  async function found(label: string, kind: "open" | "dns" = "open") {
+    const values = FOUNDERS.map((n) => `m${n}=http://10.0.0.${n}:2380`);
+    const query = kind === "open" ? "size=3" : values.map((value) => `member=${value}`).join("&");
+    const path = await harness.createToken(`?label=${label}&${query}`);
+    if (kind === "open")
+      for (const [at, value] of values.entries()) await harness.put(`${path}/${at + 1}`, value);
+    const token = path.slice(1) as Token;
+    let memory: LookMemory | undefined;
+    /** Looks twice, so that a silence has lasted long enough. */
+    async function see(answering = FOUNDERS, scene: Scene = {}): Promise<void> {
+      const { members = FOUNDERS.map((n) => createMember(n)), strangers = [], ...others } = scene;
+      const { clusterId = computeClusterId(FOUNDERS.map(BigInt)) } = scene;
+      const answer = (n: number, cluster: { clusterId: bigint; members: readonly Member[] }) => ({
+        url: `http://10.0.0.${n}:2380`,
+        cluster,
+      });
+      const answers = [
+        ...answering.map((n) => answer(n, { clusterId, members })),
+        ...strangers.map((n) =>
+          answer(n, { clusterId: 99n, members: [createMember(n, { id: 99n, name: "x" })] }),
+        ),
+      ];
+      const versions = new Map(answering.map((n) => [`http://10.0.0.${n}:2380`, "3.5.21"]));
+      for (const _ of [1, 2]) {
+        clock.now += 30_000;
+        const cluster = (await discovery.tokens.findLive(token, "current")) as Followed;
+        const look = { ...others, answers, versions, now: clock.now };
+        ({ memory } = await discovery.following.recordLook(cluster, look, memory));
+      }
+    }
+    return { path, token, see, page: () => read(path), details: () => ask<TokenDetails>(`tokens${path}`) };
+  }
+
+  return {
+    ...harness,
+    follower,
+    read,
+    ask,
+    found,
+    /** Creates a token whose cluster was healthy, and is now as the arguments say. */
+    run: async (label: string, answering = FOUNDERS, scene: Scene = {}) => {
+      const cluster = await found(label);
+      await cluster.see(FOUNDERS, scene.sync && { sync: scene.sync });
+      await cluster.see(answering, scene);
+      return cluster;
+    },
+    listInConsole: async (filter: string) =>
+      [...(await read(`/admin/list?filter=${filter}`)).matchAll(/token\?id=\w+">([^<]+)/g)].map(
+        ([, it]) => it,
+      ),
+    listFaults: async () =>
+      (await read("/metrics")).match(/(?<=quorate_observed_faults\{fault=").*[1-9]$/gm) ?? [],
+    listTargets: async () =>
+      (await ask<TargetGroup[]>("targets")).map(
+        ({ targets, labels }) => `${labels["member"]} ${targets.join()}`,
+      ),
+  };
+}
+
+test("the page and token show have the present members, and the page's commands their real client URLs", async () => {
+  const { run, clock } = await open();
+  const members = [1, 2, 4].map((n) => createMember(n, n === 4 ? { name: "<i>m4" } : {}));
+  const cluster = await run("a", [1, 2, 4], { members });
+  clock.now += 50 * MINUTE_MS;
+  expect(await cluster.page()).toMatch(
+    /<h1>The cluster is healthy.*3 of 3 members answer\. Last contact: now\./s,
+  );
+
+  await cluster.see([1, 4], { members });
+  const page = await cluster.page();
+  expect(page).toMatch(/<h1>The cluster is degraded.*2 of 3 members answer/s);
+  expect(page).toMatch(/<b>&lt;i&gt;m4<\/b>.*etcd 3\.5\.21.*>Answers</);
+  expect(page).toMatch(/<b>m2<\/b>.*?>Down</);
+  expect(page).not.toContain("<b>m3</b>");
+  expect(page).toContain("ETCDCTL_ENDPOINTS=http://10.0.0.1:4001,http://10.0.0.4:4001 ");
+  const shown = formatTokenDetails(await cluster.details());
+  expect(shown).toMatch(
+    /State: +degraded: 2 of 3 members answer\nLast contact: +now\nProblem: +m2 is down; start/,
+  );
+  expect(shown).toMatch(/^<i>m4 +4 +member +answers +3\.5\.21 +\S+ +http:\/\/10\.0\.0\.4:4001$/m);
+});
+
+test.for(["open", "dns"] as const)("the page of a destroyed cluster is not green: %s token", async (kind) => {
+  const { found, clock } = await open();
+  const cluster = await found("a", kind);
+  expect(await cluster.page()).toMatch(/verdict neutral.*has not seen this cluster.*quorate token sync/s);
+  await cluster.see();
+  expect(await cluster.page()).toContain("verdict good");
+  await cluster.see([1]);
+  expect(await cluster.page()).toMatch(/lost its majority.*1 of 3 members answers/s);
+  await cluster.see([]);
+  clock.now += 2 * HOUR_MS;
+  const page = await cluster.page();
+  expect(page).toMatch(
+    /verdict bad.*The cluster is silent.*No member answers\. Last contact: .*2 hours ago/s,
+  );
+  expect(page.match(/>Down</g)).toHaveLength(3);
+  expect((await cluster.details()).summary).toBe("silent: no member answers");
+});
+
+test("the last contact is only now while the service itself looks", async () => {
+  const { run, clock, follower } = await open();
+  const [watched, synced] = [await run("watched"), await run("synced", FOUNDERS, { sync: "own" })];
+  const readContacts = async () =>
+    (await Promise.all([watched.details(), synced.details()])).map(({ running }) => running?.contact);
+  expect(await readContacts()).toEqual(["now", "within the hour"]);
+  follower.mayLook = false;
+  expect(await readContacts()).toEqual(["within the hour", "within the hour"]);
+  clock.now += 4 * HOUR_MS;
+  expect(await readContacts()).toEqual([undefined, undefined]);
+  expect(await synced.page()).toMatch(/The cluster is unobserved.*4 hours ago.*last sync was hours ago/s);
+  expect(formatTokenDetails(await synced.details())).toMatch(/Unobserved: +the last sync/);
+});
+
+test("the API and the console list each cluster's state, and filter by it", async () => {
+  const { run, found, createToken, ask, listInConsole, clock, read } = await open();
+  await createToken("?label=waiting");
+  await found("unobserved");
+  await run("healthy");
+  await run("degraded", [1, 2]);
+  await run("silent", []);
+  const superseded = await run("superseded", FOUNDERS, { clusterId: 7n, isClaimed: true });
+  expect(await superseded.page()).not.toContain("put greeting");
+  const list = async (state: string) => (await ask<TokenList>(`tokens?state=${state}`)).tokens;
+  for (const state of ["waiting", "unobserved", "healthy", "degraded", "silent", "superseded"]) {
+    expect((await list(state)).map(({ label }) => label)).toEqual([state]);
+    expect(await listInConsole(state)).toEqual([state]);
+  }
+  const table = formatTokenList(await list("complete"), clock.now);
+  expect(table.split("\n")).toHaveLength(6);
+  expect(table).toMatch(/degraded +2\/3 +3\.5\.21 +now .* m3 is down$/m);
+  expect(table).toMatch(/silent +0\/3 +3\.5\.21 +3m ago .* no member answers$/m);
+  expect(await read("/admin/list?filter=degraded")).toMatch(/m3 is down.*3 members.*etcd 3\.5\.21.*<td>now</);
+});
+
+test("the console and the metrics agree on what needs attention, and a cluster that is gone stops after a day", async () => {
+  const { run, put, clock, listInConsole, listFaults } = await open();
+  const mended = await run("mended");
+  expect((await put(`${mended.path}/1`, "m9=http://10.0.0.9:2380")).ok).toBe(false);
+  await expect.poll(async () => (await mended.details()).refusals).toHaveLength(1);
+  await run("down", [1, 2]);
+  await run("stranger", [1, 2], { strangers: [3] });
+  await run("minority", [1]);
+  await run("gone", []);
+  expect(await listInConsole("attention")).toEqual(["minority", "stranger", "down", "gone"]);
+  expect(await listFaults()).toEqual(['lost_majority"} 1', 'silent"} 1', 'stranger"} 1', 'member_down"} 1']);
+
+  clock.now += 25 * HOUR_MS;
+  await mended.see();
+  expect(await listInConsole("attention")).toEqual(["minority"]);
+  expect(await listFaults()).toEqual(['lost_majority"} 1']);
+});
+
+test("a purge by silence only takes the clusters that were seen to be silent for that long", async () => {
+  const { run, found, ask, clock, follower } = await open();
+  await (await found("never-seen")).see([]);
+  await run("stale");
+  await run("locked", [], { locked: FOUNDERS.map((n) => `http://10.0.0.${n}:2380`) });
+  await run("minority", [1]);
+  await run("gone", []);
+  await run("synced", [], { sync: "own" });
+  const [back, noticedLate] = [await run("back", []), await run("noticed-late")];
+  clock.now += 49 * HOUR_MS;
+  await back.see();
+  await noticedLate.see([]);
+  const purge = async (query: string) => {
+    const before = await listLabels();
+    await ask<PurgeResult>(`storage/purge?confirm=true&${query}`, "POST");
+    const after = await listLabels();
+    return before.filter((label) => !after.includes(label));
+  };
+  const listLabels = async () => (await ask<TokenList>("tokens")).tokens.map(({ label }) => label);
+  expect(await purge("silent-for=3d")).toEqual([]);
+  follower.mayLook = false;
+  expect(await purge("silent-for=2d")).toEqual(["synced"]);
+  follower.mayLook = true;
+  expect(await purge("silent-for=2d")).toEqual(["gone"]);
+});
+
+test("a purge by silence keeps a cluster that comes back after its token was read", async () => {
+  const { run, registry, ask, clock } = await open();
+  const cluster = await run("back", []);
+  clock.now += HOUR_MS;
+  const scan = registry.scan.bind(registry);
+  registry.scan = async (cursor) => {
+    const page = await scan(cursor);
+    await cluster.see();
+    return page;
+  };
+  expect(await ask("storage/purge?confirm=true&silent-for=1m", "POST")).toEqual({ networks: [] });
+  expect((await cluster.details()).running?.state).toBe("healthy");
+});
+
+test("Prometheus' targets keep a learner and a member that is down, but no stranger, and need the admin key", async () => {
+  const { run, found, app, ask, clock, listTargets } = await open();
+  await found("unobserved");
+  const learner = createMember(4, { isLearner: true, clientUrls: ["https://10.0.0.4:4001"] });
+  const members = [
+    ...FOUNDERS.map((n) => createMember(n)),
+    learner,
+    createMember(5, { name: "", clientUrls: [], isLearner: true }),
+  ];
+  const cluster = await run("shop", [1, 2, 4], { members });
+  const all = [1, 2, 3, 4].map((n) => `m${n} 10.0.0.${n}:4001`);
+  expect(await listTargets()).toEqual(all);
+  const groups = await ask<TargetGroup[]>("targets");
+  expect(groups.at(-1)?.labels).toMatchObject({
+    __scheme__: "https",
+    token_hash: hashToken(cluster.token),
+    token_label: "shop",
+    __meta_quorate_role: "learner",
+  });
+  expect(JSON.stringify(groups)).not.toContain(cluster.token);
+  expect((await app.request("/admin/targets")).status).toBe(401);
+
+  await cluster.see([1, 2, 4], { members, strangers: [3] });
+  expect(await listTargets()).toEqual(all.toSpliced(2, 1));
+  await cluster.see([]);
+  expect(await listTargets()).toEqual(all.toSpliced(2, 1));
+  clock.now += 25 * HOUR_MS;
+  expect(await listTargets()).toEqual([]);
+});
+
+test("a signed token's cluster is listed by its state, and among Prometheus' targets unless a stranger created it", async () => {
+  const { app, clock, listTargets, ask, services } = await open();
+  const key = new TokenKey();
+  for (const message of [descriptor(clock.now), reportWithHealth(clock.now, 1)])
+    await app.request(`/${key.token}?signed`, { method: "POST", body: JSON.stringify(key.sign(message)) });
+  expect((await ask<TokenList>("tokens?state=healthy")).tokens).toMatchObject([{ running: { size: 3 } }]);
+  expect(await listTargets()).toEqual(FOUNDERS.map((n) => `m${n} 10.0.0.${n}:4001`));
+  Object.assign(services.options, { publicHost: "discovery.example.com" });
+  expect(await listTargets()).toEqual([]);
+});
