@@ -9,6 +9,7 @@ export type {
   TokenDetails,
   TokenSummary,
 } from "#discovery-api/messages/admin-api.ts";
+export type { SyncRequest, SyncResult } from "#discovery-api/messages/sync.ts";
 export type {
   ListChange,
   MemberChange,

@@ -173,6 +173,18 @@ const TOKEN: readonly Operation[] = [
     result: json("SettingsChange"),
     errors: [...FORM_ERRORS, ...ADMIN_ERRORS, "keyNotFound"],
   },
+  {
+    id: "syncToken",
+    methods: ["POST"],
+    path: "/{token}/_config/sync",
+    summary: "Report what a cluster's members say",
+    description:
+      "`quorate token sync` sends this request. It needs a key even if the token has no owner key.",
+    key: "ownerKey",
+    json: ref("SyncRequest"),
+    result: json("SyncResult"),
+    errors: [...ADMIN_ERRORS, "invalidField", "bodyTooLarge", "keyNotFound", "conflict"],
+  },
   { ...DELETE, id: "deleteToken", path: "/{token}", summary: "Delete a token" },
   { ...KEYS, id: "readSize", methods: ["GET"], path: "/{token}/_config/size", summary: "Read the size" },
   {

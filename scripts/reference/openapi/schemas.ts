@@ -5,6 +5,7 @@ import type { ParameterSchema } from "#discovery/http/parameters.ts";
 import { DISCOVERY_V2_ERRORS } from "#discovery/http/responses.ts";
 import type { V2Node } from "#discovery/http/v2-node.ts";
 import * as responses from "#discovery-api/messages/response-schemas.ts";
+import * as sync from "#discovery-api/messages/sync-schemas.ts";
 import type { Envelope, SignedState } from "#discovery-api/signed/messages.ts";
 import { defineObject } from "#lib/schema.ts";
 
@@ -69,6 +70,13 @@ const BODIES = {
   ListChange: responses.LIST_CHANGE,
   SettingsChange: responses.SETTINGS_CHANGE,
   SettingChange: responses.SETTING_CHANGE,
+  SyncRequest: sync.SYNC_REQUEST,
+  SyncView: sync.SYNC_VIEW,
+  SyncMember: sync.SYNC_MEMBER,
+  SyncAnswer: sync.SYNC_ANSWER,
+  SyncMemory: sync.SYNC_MEMORY,
+  SyncSilence: sync.SYNC_SILENCE,
+  SyncResult: sync.SYNC_RESULT,
   WaitingMember: responses.WAITING_MEMBER,
   Refusal: responses.STATUS_REFUSAL,
   Announcement: responses.STATUS_ANNOUNCEMENT,

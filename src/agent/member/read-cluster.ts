@@ -21,17 +21,8 @@ const ALARMS_MAX = 16;
 export async function readCluster(member: Pick<MemberConnection, "call" | "endpoint">): Promise<ReportFacts> {
   const deadline = performance.now() + TIMEOUT_MS;
   try {
-    // etcd 3.4 lists members without asking a quorum, so first bring the member up to date with a linearizable read.
-    // Even a denied read has that effect, because etcd checks the permission afterwards.
-    await member.call(rpc.KV.method.range, ANY_KEY, deadline).catch(ignoreDenial);
-    const { header, members } = await member.call(
-      rpc.Cluster.method.memberList,
-      { linearizable: true },
-      deadline,
-    );
+    const { header, members } = await fetchMemberList(member, deadline);
     const status = await member.call(rpc.Maintenance.method.status, {}, deadline).catch(ignoreDenial);
-    if (header === undefined || !members.some(({ ID }) => ID === header.memberId))
-      throw new EnvironmentError("cluster_unavailable", `${member.endpoint} was removed from its cluster`);
     return {
       clusterId: formatId(header.clusterId),
       members: members.map(toMember).map(toReportedMember),
@@ -54,6 +45,27 @@ export async function readCluster(member: Pick<MemberConnection, "call" | "endpo
       cause,
     });
   }
+}
+
+/**
+ * Returns the member list that a quorum agrees on.
+ * @param deadline A `performance.now()` value.
+ * @throws EtcdError, or EnvironmentError cluster_unavailable from a removed member.
+ */
+export async function fetchMemberList(
+  member: Pick<MemberConnection, "call" | "endpoint">,
+  deadline: number,
+): Promise<{ readonly header: rpc.ResponseHeader; readonly members: readonly rpc.Member[] }> {
+  // etcd 3.4 lists members without asking a quorum, so first bring the member up to date with a linearizable read.
+  // Even a denied read has that effect, because etcd checks the permission afterwards.
+  await member.call(rpc.KV.method.range, ANY_KEY, deadline).catch(ignoreDenial);
+  const { header, members } = await member.call(
+    rpc.Cluster.method.memberList,
+    { linearizable: true },
+    deadline,
+  );
+  if (header !== undefined && members.some(({ ID }) => ID === header.memberId)) return { header, members };
+  throw new EnvironmentError("cluster_unavailable", `${member.endpoint} was removed from its cluster`);
 }
 
 function ignoreDenial(error: unknown): undefined {

@@ -19,6 +19,8 @@ import {
   TOKEN_LIST,
   TOKEN_STATUS,
 } from "#discovery-api/messages/response-schemas.ts";
+import { SYNC_PATH, type SyncRequest, type SyncResult } from "#discovery-api/messages/sync.ts";
+import { SYNC_RESULT } from "#discovery-api/messages/sync-schemas.ts";
 import type {
   ListChange,
   MemberChange,
@@ -58,6 +60,7 @@ import {
   parseAdminResponse,
   parseEditResponse,
   parseZoneFile,
+  toDurationParameter,
   toTokenQuery,
 } from "./http/api-messages.ts";
 import { excerpt } from "./http/excerpt.ts";
@@ -290,6 +293,12 @@ export class DiscoveryClient {
     return this.#edit(name, { method: "PATCH", query: toTokenQuery(settings) }, SETTINGS_CHANGE, options);
   }
 
+  /** Tells the service what the members say, as `quorate token sync` does. It needs the owner key or an admin key. */
+  sendSync(name: string, request: SyncRequest, options: CallOptions = {}): Promise<SyncResult> {
+    const json = { headers: { "content-type": "application/json" }, body: JSON.stringify(request) };
+    return this.#edit(name, { method: "POST", path: SYNC_PATH, ...json }, SYNC_RESULT, options);
+  }
+
   /** Gives an open token or a DNS token an owner key, and returns that key. It needs an admin key. */
   async issueOwnerKey(
     name: string,
@@ -487,8 +496,4 @@ function isMember({ name, peerUrls }: DiscoveryMember): boolean {
   } catch {
     return false;
   }
-}
-
-function toDurationParameter(ms: number | undefined): string | undefined {
-  return ms === undefined ? undefined : `${ms}ms`;
 }

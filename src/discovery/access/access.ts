@@ -145,10 +145,15 @@ export class Access {
    * Identifies a client that wants to change a token. Unless it has an admin key, the result has an `authorize`
    * function that checks the owner key. A token with an owner key stays protected even at a front end that runs without
    * `--require-owner-key`.
+   * @param needsKey Whether the URL is not enough, even for a token without an owner key.
    * @throws RefusedError too_many_requests.
    */
-  authenticateOwner({ from, key }: RequestCredentials, { kind, ownerKeyHash }: TokenCluster): Caller {
-    const isProtected = kind === "signed" || ownerKeyHash !== undefined || this.#requiresOwnerKey;
+  authenticateOwner(
+    { from, key }: RequestCredentials,
+    { kind, ownerKeyHash }: TokenCluster,
+    needsKey = this.#requiresOwnerKey,
+  ): Caller {
+    const isProtected = kind === "signed" || ownerKeyHash !== undefined || needsKey;
     // Count a guess only if the response would reveal whether the key is an admin key.
     const isGuess = isProtected && !isOwnerKey(ownerKeyHash, key);
     const keyName = isGuess ? this.#findAdminName({ from, key }) : this.adminKeys?.findKeyName(key);
@@ -158,7 +163,7 @@ export class Access {
         rejectRequest("key_required", `the URL alone cannot change a signed token${describeWrongKey(key)}`, {
           advice: "use `quorate token delete JOIN_URL`, or an admin key",
         });
-      this.#checkOwnerKey(cluster.ownerKeyHash, key);
+      this.#checkOwnerKey(cluster.ownerKeyHash, key, needsKey);
     };
     return { from, authorize };
   }
@@ -168,9 +173,9 @@ export class Access {
     return isWanted === true || this.#requiresOwnerKey ? createOwnerKey(derived) : undefined;
   }
 
-  #checkOwnerKey(hash: string | undefined, key: string | undefined): void {
+  #checkOwnerKey(hash: string | undefined, key: string | undefined, needsKey: boolean): void {
     if (hash === undefined) {
-      if (this.#requiresOwnerKey)
+      if (needsKey)
         rejectRequest("key_required", "this token has no owner key, so this request needs an admin key", {
           advice: ASK_FOR_OWNER_KEY,
         });

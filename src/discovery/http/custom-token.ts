@@ -4,6 +4,7 @@
  */
 import { Hono } from "hono";
 import * as v from "valibot";
+import { SYNC_PATH } from "#discovery-api/messages/sync.ts";
 import { SEND_KEY } from "../access/access.ts";
 import { isMemberId, type Token } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
@@ -20,6 +21,7 @@ import {
   wantsPage,
 } from "./context.ts";
 import { serveOwnKeyPoll } from "./long-poll.ts";
+import { allowOnly } from "./middleware.ts";
 import { setSettings } from "./owner-edits.ts";
 import {
   defineBoolean,
@@ -30,6 +32,7 @@ import {
 } from "./parameters.ts";
 import { KEYS_ROOT } from "./paths.ts";
 import { V2Rejection, v2Response } from "./responses.ts";
+import { syncToken } from "./sync.ts";
 import {
   deleteMember,
   deleteToken,
@@ -60,6 +63,10 @@ export function customTokenRoutes(services: HttpServices, pages: BrowserPages): 
         "custom tokens are disabled (--allow-custom-tokens); get a token from /new",
       );
     })
+    .post("/*", (c, next) =>
+      isSyncPath(c) && selectWrittenKey(c).key === SYNC_PATH ? syncToken(services, c) : next(),
+    )
+    .use(async (c, next) => (isSyncPath(c) ? allowOnly("POST")(c) : next()))
     .get("/*", async (c) => {
       const query = await parseReadQuery(c);
       // A founder polls the path of its PUT, and must get its response even if the registry cannot be read.
@@ -94,6 +101,10 @@ export function customTokenRoutes(services: HttpServices, pages: BrowserPages): 
       if (c.req.method !== "OPTIONS") await selectExistingKey(c);
       return rejectOtherMethod(c);
     });
+}
+
+function isSyncPath(c: HttpContext): boolean {
+  return c.req.path.endsWith(`/${SYNC_PATH}`);
 }
 
 async function parseReadQuery(c: HttpContext): Promise<v.InferOutput<typeof READ_MEMBER_PARAMETERS>> {

@@ -5,6 +5,7 @@
 import { Hono } from "hono";
 import * as v from "valibot";
 import { LIFETIME_HEADER } from "#discovery-api/messages/protocol.ts";
+import { SYNC_PATH } from "#discovery-api/messages/sync.ts";
 import { negotiateResponseKind } from "#net/web/accept.ts";
 import {
   isMemberId,
@@ -38,6 +39,7 @@ import {
 import { buildWarningHeader, plainText, V2Rejection, v2Response } from "./responses.ts";
 import { acceptSignedMessage, readSignedMessages } from "./signed.ts";
 import { respondWithStatus, STATUS_TYPE } from "./status.ts";
+import { syncToken } from "./sync.ts";
 import {
   configNode,
   directory,
@@ -65,6 +67,8 @@ export function tokenRoutes(services: HttpServices, pages: BrowserPages): App {
     .get("/_config", (c) => readConfig(services, c, configNode))
     .get("/_config/size", (c) => readConfig(services, c, sizeNode))
     .on(["PUT", "DELETE"], ["/_config", "/_config/size"], rejectSizeChange)
+    .post(`/${SYNC_PATH}`, (c) => syncToken(services, c))
+    .all(allowOnly("POST"))
     .get("/:member{.+}", (c) => readMember(services, c, c.req.param("member")))
     .put("/:member{.+}", (c) => putMember(services, c, c.req.param("member")))
     .delete("/:member{.+}", (c) => deleteMember(services, c, c.req.param("member")))

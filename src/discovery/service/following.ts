@@ -1,7 +1,14 @@
 /** The operations that change what a token knows about its running cluster. */
+import type { SyncRequest } from "#discovery-api/messages/sync.ts";
+import { isComplete, type Token } from "../rules/cluster.ts";
+import { requireLive } from "../rules/cluster-rules.ts";
+import { requireUnsigned } from "../rules/edit-token.ts";
 import { type Followed, isFollowable } from "../rules/follow/known-members.ts";
 import { type Look, type LookMemory, type Observed, observe } from "../rules/follow/observe.ts";
+import { applySync, type Synced, type SyncMoment } from "../rules/follow/sync.ts";
 import { postponeExpiry } from "../rules/lifetime.ts";
+import { rejectRequest } from "../rules/rejection.ts";
+import type { Caller } from "../rules/requests.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
 import type { ChangeOutcome, TokenChanges } from "./token-changes.ts";
 
@@ -27,6 +34,27 @@ export class Following {
         const isSame = isFollowable(state) && state.createdIndex === cluster.createdIndex;
         if (!isSame || state.settings.follow === false) return { ...first, state };
         return { ...this.#observe(state, look, memory), quota: "optional" };
+      },
+    );
+    return result;
+  }
+
+  /**
+   * Applies what the token's owner has seen.
+   * @throws RefusedError not_complete, or like `requireLive`, `requireUnsigned`, `applySync` and `TokenChanges.apply`.
+   */
+  async recordSync(token: Token, request: SyncRequest, moment: SyncMoment, caller: Caller): Promise<Synced> {
+    const { result } = await this.#changes.apply(
+      { token, caller, refusal: "edit refused" },
+      (state, { now }) => {
+        const cluster = requireUnsigned(requireLive(state, caller));
+        if (!isComplete(cluster))
+          rejectRequest("not_complete", "this token is still waiting for its founders", {
+            advice: "sync it once its cluster runs",
+          });
+        const synced = applySync(this.#rules, cluster, request, moment);
+        if (synced.outcome !== "seen") return synced;
+        return { ...synced, state: postponeExpiry(this.#rules, synced.state, now) };
       },
     );
     return result;

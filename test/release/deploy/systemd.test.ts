@@ -24,7 +24,7 @@ test("systemd verifies the units, and rates their exposure as low", async (conte
   const root = join(lab.dir, "units");
   cpSync(join(DEPLOY, "systemd"), root, { recursive: true });
   const units = readdirSync(root).filter((file) => /\.(?:service|timer)$/.test(file));
-  expect(units).toHaveLength(5);
+  expect(units).toHaveLength(7);
   for (const unit of units) {
     const file = join(root, unit);
     // systemd checks that the commands exist and are executable.

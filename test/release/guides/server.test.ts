@@ -14,6 +14,7 @@ const scripts = [
   "service-public.md",
   "service-upgrade-archive.md",
   "service-upgrade-deb.md",
+  "sync-unit.md",
   "upgrade-dns-cluster.md",
 ].map((name) => ({
   name,

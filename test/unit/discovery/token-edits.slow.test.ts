@@ -103,6 +103,17 @@ const setsPort = (given: TokenKind): Edit => ({
   status: { client_port: 4001 },
 });
 
+const syncs = (given: TokenKind, members: readonly number[]): Edit => ({
+  does: `syncs the ${given} token`,
+  given,
+  async send(token) {
+    if (given !== "DNS") await registers(given).send(token);
+    await token.sync(members);
+  },
+  leaves: members,
+  status: { client_endpoints: members.map((n) => `http://10.0.0.${n}:4001`) },
+});
+
 const SIGNED_EDITS: Record<Purpose, Edit[]> = {
   descriptor: [
     { does: "creates a signed token", send: (token) => token.sign(descriptor(Date.now())), leaves: [] },
@@ -152,6 +163,7 @@ const EDITS: Record<string, Edit[]> = {
   "POST /:token": Object.values(SIGNED_EDITS).flat(),
   "DELETE /:token": deletes(["open", "DNS"], (token) => token.send("DELETE", token.path)),
   "PATCH /:token": [setsPort("open"), setsPort("DNS")],
+  "POST /:token/_config/sync": [syncs("open", [1, 2, 3]), syncs("DNS", [1, 2])],
   "GET /:token/:member": [confirms("open")],
   "PUT /:token/:member": [registers("open")],
   "DELETE /:token/:member": [unregisters("open")],
@@ -195,6 +207,7 @@ const EDITS: Record<string, Edit[]> = {
     registers("custom"),
   ],
   "PATCH /v2/keys/*": [setsPort("custom")],
+  "POST /v2/keys/*": [syncs("custom", [1, 2, 3])],
   "DELETE /v2/keys/*": [
     unregisters("custom"),
     ...deletes(["custom"], (token) => token.send("DELETE", `${token.path}?recursive=true`)),

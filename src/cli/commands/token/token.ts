@@ -19,6 +19,7 @@ import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
 import { removeMember, restore, setMember, setMembers, zone } from "./members.ts";
 import { issueKey, set } from "./settings.ts";
 import { networks, purge } from "./storage.ts";
+import { sync } from "./sync.ts";
 import { formatTokenDetails, formatTokenList } from "./text.ts";
 
 const HELP = `quorate token: list, show, edit, extend and delete discovery tokens
@@ -26,7 +27,7 @@ const HELP = `quorate token: list, show, edit, extend and delete discovery token
 Usage: quorate token COMMAND [FLAGS]
 
 These commands need an admin key, except that a join URL is enough for \`delete\`, a token's URL is
-enough for \`zone\`, and a token's owner can change its settings and members. On the server, run them
+enough for \`zone\`, and a token's owner can edit and sync it. On the server, run them
 with sudo, and they find the installed service and its admin key. From another machine, set --server,
 and set --access-key-file to a file with one of the service's admin keys.
 
@@ -151,6 +152,7 @@ export const token = defineCommandGroup("token", HELP, {
   show,
   extend,
   set,
+  sync,
   "issue-key": issueKey,
   "set-member": setMember,
   "set-members": setMembers,

@@ -95,7 +95,9 @@ export async function openTokenCluster(
   // The members may only be restarting. The command then waits for them, and explains its failure, as usual.
   if (known !== undefined && !hasStranger) return known;
   const cluster = clusterId === undefined ? "the cluster" : `cluster ${formatId(clusterId)}`;
-  const sync = token.canSync ? "run `quorate token sync` with the cluster's endpoints, or " : "";
+  const sync = token.canSync
+    ? "run `quorate token sync --switch-cluster` with the cluster's endpoints, or "
+    : "";
   throw new CtlError(
     ExitCode.error,
     `no member of ${cluster} of ${service.url.href} answers: ${problems.join("; ")}`,

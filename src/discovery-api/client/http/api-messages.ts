@@ -33,6 +33,10 @@ export function toTokenQuery(token: Omit<NewToken, "size">): ServiceQuery {
   };
 }
 
+export function toDurationParameter(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : `${ms}ms`;
+}
+
 /** Sends a list in the body, which may be longer than a URL. */
 export function buildListRequest(list: MemberList): ServiceRequest {
   const form = new URLSearchParams();
@@ -113,7 +117,9 @@ export function parseEditResponse<T>(
     throw new RefusedError(
       "key_required",
       "this edit needs the owner key that came with the token, or an admin key",
-      { advice: `pass it with ${getSettingName("--access-key-file", "the option key")}` },
+      {
+        advice: `pass it with ${getSettingName("--access-key-file", "the option key")}; if you have neither, ask the operator to run \`quorate token issue-key\``,
+      },
     );
   if (status >= 500 || (status >= 400 && result === undefined)) throw toServiceError(response);
   throw new RefusedError("not_a_service", `${server} cannot edit this token (status ${status})`, {

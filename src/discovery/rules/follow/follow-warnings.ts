@@ -10,6 +10,7 @@ import { getObservedCondition } from "./condition.ts";
 import { type Followed, type KnownMember, listKnownMembers } from "./known-members.ts";
 
 export const SYNC_ADVICE = "run `quorate token sync` on a machine that reaches its client ports";
+const SWITCH_ADVICE = "run `quorate token sync --switch-cluster --endpoints CLIENT_URL`";
 const SET_PORT = "`quorate token set --client-port PORT`";
 /** The warnings also go into a header. */
 const QUOTED_LENGTH_MAX = 300;
@@ -43,7 +44,7 @@ function findStateWarnings({ observation }: Followed): string[] {
     {
       seen: [],
       silent: since
-        ? `no majority of the cluster has answered since ${since}, so the client records keep its last members; if it was restored elsewhere or under other names, ${SYNC_ADVICE}`
+        ? `no majority of the cluster has answered since ${since}, so the client records keep its last members; if it was restored elsewhere or under other names, ${SWITCH_ADVICE}`
         : [],
       locked: `the service cannot see this cluster, so the client records do not follow it; ${SYNC_ADVICE}`,
       superseded:
@@ -76,7 +77,7 @@ function findMemberWarnings(cluster: Followed): string[] {
   return [
     strangers.length === 0
       ? []
-      : `another cluster answers at the address of ${quoteNames(strangers)}, so the client records leave it out; if that member is gone for good, replace it, and if it is this cluster after a restore, ${SYNC_ADVICE}`,
+      : `another cluster answers at the address of ${quoteNames(strangers)}, so the client records leave it out; if that member is gone for good, replace it, and if it is this cluster after a restore, ${SWITCH_ADVICE}`,
     elsewhere.length === 0
       ? []
       : `the client URLs of ${quoteNames(elsewhere)} are not on their peer hosts (${quoteUrls(elsewhere)}), so the client records cannot follow their ports; check that the records work, or set the port with ${SET_PORT}`,

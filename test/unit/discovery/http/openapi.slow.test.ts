@@ -133,6 +133,8 @@ test("every described operation succeeds as described, and reads exactly its des
     await send(200, `DELETE ${base}/{member}`, values);
     for (const id of [2, 3, 4]) await register(201, `${id}`, `m${id}=http://10.0.0.${id}:2380`);
     await register(412, "2", "m2=http://10.0.0.9:2380");
+    await send(200, `POST ${base}/_config/sync`, values, { body: '{"views":[]}' });
+    await send(400, `POST ${base}/_config/sync`, values, { body: "{}" });
   }
   const key = new TokenKey();
   const signed = { token: key.token };

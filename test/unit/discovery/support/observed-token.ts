@@ -82,6 +82,22 @@ export class ObservedToken {
     return this.#fetch(path, { method, body, headers: { Authorization: `Bearer ${ADMIN_KEY}` } });
   }
 
+  /** Reports that the members with these numbers form a cluster, and serve clients on port 4001. */
+  async sync(numbers: readonly number[]): Promise<void> {
+    const members = numbers.map((n) => ({
+      id: `a${n}`,
+      name: `m${n}`,
+      peer_urls: [formatPeerUrl(n)],
+      client_urls: [`http://10.0.0.${n}:4001`],
+      is_learner: false,
+    }));
+    const answers = members.map(({ id, client_urls: [url = ""] }) => ({ url, member_id: id }));
+    await this.#service.admin.sendSync(this.name, {
+      views: [{ cluster_id: "c1", members, answers }],
+      switch_to: "c1",
+    });
+  }
+
   async sign(message: Unsigned): Promise<void> {
     this.name = this.#key.token;
     const hasSettings = message.purpose === "descriptor" || message.purpose === "report";
