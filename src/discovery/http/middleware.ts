@@ -5,11 +5,12 @@ import type { EndpointLabel } from "../service/metrics.ts";
 import {
   type App,
   describeRoute,
+  getNodeBindings,
   type HttpHandler,
   type HttpMiddleware,
   type HttpServices,
 } from "./context.ts";
-import { isTokenPath } from "./paths.ts";
+import { hasVoidSegment, isTokenPath } from "./paths.ts";
 import { V2Rejection } from "./responses.ts";
 
 /** Sets `credentials`. A key in a query is never accepted, because proxies log URLs. */
@@ -53,6 +54,21 @@ function findEndpoint(path: string): EndpointLabel | undefined {
   if (path === "/health") return "health";
   return isTokenPath(path) ? "token" : undefined;
 }
+
+/** A read ignores empty segments, as etcd does. A change must not, or `DELETE $URL/$ID` without an ID would delete the token. */
+export const rejectVoidSegments: HttpMiddleware = (c, next) => {
+  const { method, path, url } = c.req;
+  if (method !== "PUT" && method !== "DELETE" && method !== "PATCH") return next();
+  // Only Node's request still has the dot segments.
+  const target = getNodeBindings(c)?.incoming.url ?? url;
+  if (!(isTokenPath(path) || path.startsWith("/admin/tokens")) || !hasVoidSegment(target, method))
+    return next();
+  throw new V2Rejection(
+    "invalidField",
+    "nothing was changed, because the path ends with a slash, or has an empty or dot segment; " +
+      "check for an unset variable, such as a member's ID or name, or else remove the extra slash",
+  );
+};
 
 /** hono passes HEAD to the GET routes and drops the body. Like etcd, we still say how long the body would be. */
 export const addHeadLength: HttpMiddleware = async (c, next) => {

@@ -1,5 +1,5 @@
 /** The paths of tokens: `/TOKEN` for minted and signed ones, and `/v2/keys/ANY/PATH` for custom ones. Pure. */
-import type { TokenCluster } from "../rules/cluster.ts";
+import { isMemberId, type TokenCluster } from "../rules/cluster.ts";
 
 /** A minted token has 32 or 40 hex digits, and a signed token has 48. */
 const TOKEN = "(?:[0-9a-f]{8}){4,6}";
@@ -22,8 +22,26 @@ export function isTokenPath(path: string): boolean {
  * `getPath`, it decodes nothing, because a member's ID is a hash of the URL as the member spells it.
  */
 export function parseUrlPath(url: string): string {
-  const [path = ""] = url.slice(url.indexOf("/", "https://".length)).split(/[?#]/, 1);
-  return collapseSlashes(path);
+  return collapseSlashes(getRawPath(url));
+}
+
+/** @param target An absolute URL, or a path with its query. */
+function getRawPath(target: string): string {
+  const start = target.startsWith("/") ? 0 : target.indexOf("/", "https://".length);
+  const [path = ""] = target.slice(start).split(/[?#]/, 1);
+  return path;
+}
+
+/**
+ * Whether a request's path names something else once its empty and dot segments are dropped, as `$URL/$ID` does if the
+ * variable is unset. Most clients resolve dot segments themselves, which leaves a slash at the end.
+ */
+export function hasVoidSegment(target: string, method: string): boolean {
+  const path = getRawPath(target).replaceAll(/%2e/gi, ".");
+  const segments = path.replace(/^\/+/, "").split(/[/\\]|%2f/i);
+  // A discovery URL may end with a slash, and some clients append their ID to it with another one.
+  const isRegistration = method === "PUT" && isMemberId(segments.at(-1) ?? "");
+  return segments.some((it) => it === "." || it === ".." || (it === "" && !isRegistration));
 }
 
 /** Returns undefined if the percent-encoding is invalid. */

@@ -115,6 +115,11 @@ booted with --discovery-srv stops working without its DNS names.
   argumentWords: [],
   argumentsMax: 1,
   async run(values, [argument], { given }) {
+    // The token's name would be read from the segment before, so `$URL/$ID` without an ID would delete the token.
+    if (/\/\.*$/.test(argument ?? ""))
+      throw new UsageError("nothing was deleted, because the argument ends with a slash or a dot segment", {
+        advice: "check for an unset variable, or else remove the extra slash",
+      });
     const name = argument ?? findToken(values);
     const page = toPageUrl(name);
     if (argument === undefined && !values.yes)

@@ -211,6 +211,7 @@ test("new and set-members can be repeated, zone prints the records, and restore 
   const zone = await printZone();
   expect(zone).toContain("_etcd-client._tcp.etcd.example.org. 30 IN SRV 0 1 2379 a.etcd.example.org.\n");
 
+  expect((await run("token", "delete", `${url}/`, "--yes")).stderr).toContain("nothing was deleted");
   await run("token", "delete", url, "--yes");
   expect((await run("token", "restore", url, moved)).stdout).toMatch(
     /^Token \w+ restored: .*\nDNS domain: \S+\n$/,

@@ -32,7 +32,7 @@ test("setting a size creates a custom token, whose keys are relative to /v2/keys
   expect((await app.request(BASE)).status).toBe(404);
 });
 
-test.each(["/v2/keys/one", "/v2/keys/_etcd/registry/my%20token", "/v2/keys/a/b/c/d", "//v2//keys//x//y"])(
+test.each(["/v2/keys/one", "/v2/keys/_etcd/registry/my%20token", "/v2/keys/a/b/c/d", "//v2/keys/x/y"])(
   "%s works as a custom token",
   async (base) => {
     const { app, put } = await openHarness();

@@ -1,5 +1,6 @@
 /** An attacker who has a signed token's URL tries every route of etcd's discovery protocols. */
 import { expect, test } from "vitest";
+import { hasVoidSegment } from "#discovery/http/paths.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { registerV3 } from "#discovery-api/client/v3/protocol.ts";
 import { openDiscoveryRpc } from "#discovery-api/client/v3/rpc.ts";
@@ -45,6 +46,11 @@ test.for([true, false])("no v2 request lists or changes a signed token (exists: 
         ["DELETE", "recursive=true"],
       ] as const) {
         const response = await app.request(`/${root}${below}?${query}`, { method });
+        const isChange = (method === "PUT" || method === "DELETE") && !unknown.includes(root);
+        if (isChange && hasVoidSegment(`/${root}${below}`, method)) {
+          expect(await response.text()).toContain("nothing was changed");
+          continue;
+        }
         expect(response.status, `${method} ${root}${below}`).toBeGreaterThan(400);
         expect(await response.text()).toContain(
           method === "GET" || method === "PUT" ? getAdvice(root) : "cause",

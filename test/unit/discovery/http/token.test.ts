@@ -56,7 +56,7 @@ test.each(["/", "//", "?x=1", "/?quorum=true&recursive=true&sorted=1&x=%zz", "#f
 test("slashes may be doubled everywhere, also in a registration", async () => {
   const { app, createToken, put } = await openHarness();
   const path = await createToken();
-  expect((await put(`http://h/${path}//ab//`, M1)).status).toBe(201);
+  expect((await put(`http://h/${path}//ab`, M1)).status).toBe(201);
   expect((await readJson(app.request(`http://h//${path}//_config//size/`))).node?.value).toBe("3");
   expect((await readJson(app.request(`${path}/%61b`))).node?.key).toBe(`${path}/ab`);
 });
