@@ -368,9 +368,9 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       ...ADMIN,
       id: "adminRestoreToken",
       methods: ["PUT"],
-      summary: "Put back a lost DNS token",
+      summary: "Bring back a deleted or lost token",
       description:
-        "Takes the parameters of `/new`, and creates a DNS token with the given 32 hex digits, so that its cluster gets its DNS names back. It never replaces a live token.",
+        "Without parameters, it brings back a complete token as it was when it was deleted. With those of `/new`, it creates a DNS token with the given 32 hex digits, so that its cluster gets its DNS names back. It never replaces a live token.",
       query: NEW_TABLE,
       form: NEW_TABLE,
       statuses: [201],

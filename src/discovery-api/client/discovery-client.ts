@@ -311,12 +311,16 @@ export class DiscoveryClient {
   }
 
   /**
-   * Puts back a DNS token that the service has lost, so that its cluster gets its DNS names back. It needs an admin key,
-   * and never replaces a live token.
+   * Brings back a deleted token as it was. With a list, it creates a DNS token again, even one that the service has lost.
+   * It needs an admin key, and never replaces a live token.
    * @param name The token or its URL.
    */
-  async restore(name: string, list: MemberList, options: CallOptions = {}): Promise<RestoredToken> {
-    const response = await this.#sendToToken(name, buildListRequest(list), options);
+  async restore(name: string, list?: MemberList, options: CallOptions = {}): Promise<RestoredToken> {
+    const response = await this.#sendToToken(
+      name,
+      list ? buildListRequest(list) : { method: "PUT" },
+      options,
+    );
     const details = parseAdminResponse(this.#server, response, TOKEN_DETAILS);
     return { ...details, ownerKey: response.headers["x-quorate-owner-key"] };
   }

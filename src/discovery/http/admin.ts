@@ -103,19 +103,23 @@ async function showToken(services: HttpServices, c: HttpContext): Promise<Respon
   return respond(buildDetails(services, c, cluster));
 }
 
-/** The token gets a new owner key, unless its tombstone still had the old one. */
+/** Without parameters, a token comes back as it was. From a list, it gets a new owner key, unless its tombstone has the old one. */
 async function restoreToken(services: HttpServices, c: HttpContext): Promise<Response> {
   const token = getToken(c);
+  if (getAllParameters(c).size === 0) {
+    const restored = await services.discovery.deleted.restore(token, c.get("caller"));
+    return respond(buildDetails(services, c, restored), 201);
+  }
   if (!/^[0-9a-f]{32}$/.test(token))
     throw new ParameterError(
       "token",
-      "only a DNS token can be restored",
+      "only a DNS token can be restored from a list",
       "expected the 32 hex digits at the end of its URL",
     );
   const { wantsOwnerKey, ...list } = readCreateRequest(c);
   const owner = services.access.offerOwnerKey(wantsOwnerKey);
   const request = { ...list, caller: c.get("caller"), ownerKeyHash: owner?.hash };
-  const cluster = await services.discovery.restore(token, request);
+  const cluster = await services.discovery.deleted.restoreList(token, request);
   const hasNewKey = owner !== undefined && owner.hash === cluster.ownerKeyHash;
   return respond(buildDetails(services, c, cluster), 201, hasNewKey ? { [OWNER_KEY_HEADER]: owner.key } : {});
 }

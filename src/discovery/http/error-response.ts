@@ -83,7 +83,7 @@ function adviseOnMissingToken({ urls }: HttpServices, c: HttpContext, error: Tok
   const baseUrl = urls.getBaseUrl(c);
   const token: string = c.get("token") ?? "";
   if (isEditPath(c.req.path) && isMintedToken(token))
-    return `${error.message}; ${adviseOnLostDnsToken(error)}`;
+    return `${error.problem}; ${error.advice ?? adviseOnLostDnsToken(error)}`;
   const isCustom = token !== "" && c.req.path.startsWith(KEYS_ROOT);
   if (!isCustom || error.code !== "token_unknown")
     return error.formatWithAdvice(baseUrl, isSignedToken(token));

@@ -1,6 +1,6 @@
 /**
  * Frees storage before tokens expire: by eviction when the registry is nearly full, and in bulk at an operator's request
- * (../rules/purge.ts). Both work a page at a time, so that requests are not delayed.
+ * (../rules/purge.ts). A private service evicts nothing, and only drops the contents of its tombstones. All of these work a page at a time, so that requests are not delayed.
  */
 
 import type { Logger } from "pino";
@@ -35,6 +35,8 @@ const CHECK_INTERVAL_MS = 250;
 /** The pause after a round, as a multiple of its duration. It is longer if the round has found nothing to evict. */
 const PAUSE_FACTORS = { useful: 4, useless: 30 };
 const LOG_INTERVAL_MS = 10_000;
+/** The contents of a token that was deleted more recently are dropped last, because the mistake may not be known yet. */
+const RECENT_DELETION_MS = 24 * 3_600_000;
 /** One request of a purge reads this many pages. */
 const PURGE_PAGES_MAX = 20;
 
@@ -61,13 +63,20 @@ export class Evictor {
   #timer: NodeJS.Timeout | undefined;
   #running: Promise<void> | undefined;
   readonly #stopping = new AbortController();
+  /** Set once no tombstone has contents, so that a registry that stays full is not searched again and again. */
+  #hasDroppedAll = false;
   /** The evictions that the log has reported, and when it last did so. */
   #logged = { tokens: 0, tombstones: 0, at: Number.NEGATIVE_INFINITY };
 
   constructor(options: EvictorOptions) {
     this.#options = options;
     this.#logger = options.logger.child({ caller: "discovery/service/evictor" });
-    if (options.isAutomatic && !options.trustsClients) this.#scheduleCheck(CHECK_INTERVAL_MS);
+    if (options.isAutomatic) this.#scheduleCheck(CHECK_INTERVAL_MS);
+  }
+
+  /** Whether a deleted token's tombstone may keep its contents. */
+  get hasRoomForContents(): boolean {
+    return this.#options.trustsClients && this.#options.storage.warning === undefined;
   }
 
   /**
@@ -146,7 +155,10 @@ export class Evictor {
 
   async #evict(): Promise<void> {
     const { total, protected: inHalf } = this.#getShortages();
+    if (this.hasRoomForContents) this.#hasDroppedAll = false;
     try {
+      if (this.#options.trustsClients && !this.hasRoomForContents && !this.#hasDroppedAll)
+        await this.#options.registry.runHousekeeping(() => this.#dropContents());
       // All front ends see the same shortage. Without the lock, each would evict enough tokens to cover all of it.
       if (total > 0 || inHalf > 0) await this.#options.registry.runHousekeeping(() => this.#runRound());
     } catch (error) {
@@ -155,6 +167,32 @@ export class Evictor {
         this.#logger.warn({ error }, "could not finish evicting tokens");
     }
     if (performance.now() - this.#logged.at >= LOG_INTERVAL_MS) this.#logEvictions();
+  }
+
+  async #dropContents(): Promise<void> {
+    const { registry, now } = this.#options;
+    let tombstones = 0;
+    for (const deletedBefore of [now() - RECENT_DELETION_MS, Number.POSITIVE_INFINITY]) {
+      const isChosen = (state: TokenRecord | undefined): state is Tombstone =>
+        state?.kind === "tombstone" && state.contents !== undefined && state.at < deletedBefore;
+      const drop = ({ token }: Tombstone): Promise<unknown> =>
+        registry.update(token, (stored) => ({
+          result: undefined,
+          states: isChosen(stored) ? [{ ...stored, contents: undefined }] : [],
+        }));
+      let cursor: string | undefined;
+      do {
+        await ownLane.nextTurn();
+        if (this.#stopping.signal.aborted) return;
+        const page = await registry.scan(cursor);
+        tombstones += (await Promise.all(page.states.filter(isChosen).map(drop))).length;
+        cursor = page.next;
+      } while (cursor !== undefined);
+      if (this.hasRoomForContents) break;
+    }
+    this.#hasDroppedAll = !this.hasRoomForContents;
+    if (tombstones > 0)
+      this.#logger.warn({ tombstones }, "storage is short, so some deleted tokens can no longer be restored");
   }
 
   #logEvictions(): void {

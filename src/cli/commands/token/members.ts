@@ -1,4 +1,4 @@
-/** The commands of `quorate token` that edit the list of a DNS token, restore such a token, and print DNS records. */
+/** The commands of `quorate token` that edit the list of a DNS token, restore a token, and print DNS records. */
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import {
   CLIENT_SCHEME_FLAG,
@@ -96,21 +96,29 @@ ${SHARED_HELP}`,
 
 export const restore = defineCommand({
   flags: { Settings: LIST_FLAGS, ...COMMON_FLAGS },
-  help: `quorate token restore: put back a DNS token that was lost or deleted
+  help: `quorate token restore: bring back a deleted token, or a lost DNS token
 
-Usage: quorate token restore TOKEN|URL NAME=PEER_URL... [FLAGS]
+Usage: quorate token restore TOKEN|URL [FLAGS]
+       quorate token restore TOKEN|URL NAME=PEER_URL... [FLAGS]
 
-Creates the token again with these members, so that its cluster gets the same DNS names. Give the
+Without members, the command brings back a complete token as it was when it was deleted. A private
+service keeps that copy for --token-ttl, except of a signed token.
+
+With members, it creates a DNS token again, so that its cluster gets the same DNS names. Give the
 settings that it had, too. The command needs an admin key, and never replaces a live token.
 
 If the service has lost a token that was created with an idempotency key, its owner can get it back
 without you, by repeating that request. See \`quorate docs bootstrap/dns-as-code\`.
 `,
-  examples: ['quorate token restore "$URL" infra0=http://10.0.1.10:2380 --access-key-file admin.key'],
+  examples: [
+    'quorate token restore "$URL" --access-key-file admin.key',
+    'quorate token restore "$URL" infra0=http://10.0.1.10:2380 --access-key-file admin.key',
+  ],
   argumentWords: [],
   argumentsMax: Number.POSITIVE_INFINITY,
   async run(values, [token = "", ...members], { given }) {
-    const list = readMemberList(token, members, values, given);
+    const isWhole = members.length === 0 && !Object.keys(LIST_FLAGS).some((flag) => given.has(flag));
+    const list = isWhole ? undefined : readMemberList(token, members, values, given);
     const restored = await createAdminClient(values, given).restore(token, list);
     for (const warning of restored.warnings) printNote(`warning: ${warning}`);
     const { ownerKey, ...details } = restored;

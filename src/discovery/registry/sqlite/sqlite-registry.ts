@@ -219,7 +219,8 @@ export class SqliteRegistry implements Registry {
       return this.flush();
     }
     for (const { stored, before, after } of changes) {
-      this.listeners.notifyChange({ token: after.token, before, after: getCluster(after) }, this.index);
+      if (before !== undefined || isCluster(after))
+        this.listeners.notifyChange({ token: after.token, before, after: getCluster(after) }, this.index);
       stored.resolve();
     }
   }
@@ -255,8 +256,11 @@ export class SqliteRegistry implements Registry {
    */
   #save(change: StoreChange, batch: readonly StoreChange[]): TokenRecord {
     try {
-      const row = toRow(change.after, change.createdIndex);
+      let row = toRow(change.after, change.createdIndex);
       const old = this.#sql.usageByKey.get(row.token_key);
+      // A tombstone that loses its contents stays in its row, which a copy of the registry may have renumbered.
+      if (old !== undefined && change.before === undefined && row.state === null)
+        row = { ...row, created_index: old.created_index };
       // A token that is created again moves to the end of the table.
       if (old !== undefined && old.created_index !== row.created_index) {
         const hasEnded = old.state === null || batch.some((it) => it.createdIndex === old.created_index);

@@ -217,6 +217,10 @@ test("new and set-members can be repeated, zone prints the records, and restore 
     /^Token \w+ restored: .*\nDNS domain: \S+\n$/,
   );
   expect(await printZone()).toBe(zone);
+  await run("token", "delete", url, "--yes");
+  expect((await run("token", "restore", url, "--client-port=1")).stderr).toContain("NAME=PEER_URL");
+  expect((await run("token", "restore", url)).stdout).toContain("restored");
+  expect(await printZone()).toBe(zone);
 });
 
 test("restore prints the new owner key of a lost token, with which set-members takes a long list", async () => {
