@@ -25,7 +25,7 @@ export type RejectionCode =
   | "domain_taken"
   | "idempotency_key_spent"
   | "idempotency_key_used"
-  /** The custom token already exists with a different size. */
+  /** The custom token already exists with a different size, or is complete. */
   | "size_fixed"
   /** The token that the operator wants to restore is live. */
   | "token_exists"

@@ -167,7 +167,7 @@ export const SERVE_FLAGS = {
       1_000_000,
     ),
     "token-ttl": duration(
-      "how long a token may wait for its members; a custom token expires after this time even if it is complete",
+      "how long a token may wait for its members, and how long a deleted one can be restored",
       "168h",
       1000,
       LIFETIME_MS_MAX,

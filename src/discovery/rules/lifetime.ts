@@ -28,7 +28,6 @@ export function computeExpiryInUse(
   cluster: FoundingCluster,
   now: number,
 ): number | undefined {
-  if (keepsExpiry(cluster)) return cluster.expiresAt;
   if (clusterTtlMs === undefined || isPermanent(cluster)) return undefined;
   return Math.max(cluster.expiresAt ?? 0, now + Math.round(clusterTtlMs));
 }
@@ -44,14 +43,9 @@ export function postponeExpiry<C extends TokenCluster>(rules: Rules, cluster: C,
   return gainMs < Math.min(DAY_MS, (rules.clusterTtlMs ?? DAY_MS) / 2) ? cluster : { ...cluster, expiresAt };
 }
 
-/** A custom token expires even if it is complete, because a name such as `ci/nightly` must become free again. */
-function keepsExpiry(cluster: TokenCluster): boolean {
-  return cluster.kind === "open" && cluster.isCustom;
-}
-
 /** Whether the token only expires at its date if its founders have not all registered by then. */
 export function isExpiryProvisional(cluster: TokenCluster): boolean {
-  return getExpiry(cluster) !== undefined && !isComplete(cluster) && !keepsExpiry(cluster);
+  return getExpiry(cluster) !== undefined && !isComplete(cluster);
 }
 
 /** Says until when a token and its DNS names last, and who needs them. The text is ASCII, so it fits into a header. */

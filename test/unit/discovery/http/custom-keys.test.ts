@@ -145,3 +145,17 @@ test("the page of a custom token escapes ? and # in its discovery URL", async ()
   const page = await app.request("http://q.test/v2/keys/a%3Fb%23c", { headers: { Accept: "text/html" } });
   expect(await page.text()).toContain("<code>http://q.test/v2/keys/a%3Fb%23c</code>");
 });
+
+test("a complete custom token outlasts --token-ttl, and its name is only free again once it is deleted", async () => {
+  const { app, put, clock } = await openHarness();
+  await put(`${BASE}/_config/size`, "1");
+  await put(`${BASE}/abc`, M1);
+  clock.now += 365 * 86_400_000;
+  for (const size of ["1", "3"])
+    expect(await readRejection(put(`${BASE}/_config/size`, size))).toMatchObject({
+      status: 403,
+      cause: expect.stringContaining("delete this token first"),
+    });
+  expect((await app.request(BASE, { method: "DELETE" })).status).toBe(200);
+  expect((await put(`${BASE}/_config/size`, "1")).status).toBe(201);
+});

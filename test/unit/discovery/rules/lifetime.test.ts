@@ -35,12 +35,11 @@ test("completion does not undo an extension, or give a date to a token with a do
   expect(register(PUBLIC, named, 1).expiresAt).toBeUndefined();
 });
 
-test.for([PRIVATE, PUBLIC])(
-  "a custom token keeps its date when it completes, so that its name becomes free",
-  (service) => {
-    expect(register(service, { ...newCluster(1), isCustom: true }, 1).expiresAt).toBe(NOW + HOUR_MS);
-  },
-);
+test.for([PRIVATE, PUBLIC])("a complete custom token lasts as long as any other", (service) => {
+  expect(register(service, { ...newCluster(1), isCustom: true }, 1).expiresAt).toBe(
+    register(service, newCluster(1), 1).expiresAt,
+  );
+});
 
 test("a complete token that was stored with a date keeps it when a proxy registers", () => {
   const stored = { ...register(PRIVATE, newCluster(1), 1), expiresAt: NOW + HOUR_MS };
@@ -61,9 +60,7 @@ test("the lifetime is described truthfully before and after completion", () => {
   expect(describeLifetime(PUBLIC, register(PUBLIC, waiting, 1))).toContain(
     `${start} expire at 2030-01-31T00:00:01.000Z; new proxies`,
   );
-  expect(describeLifetime(PRIVATE, { ...waiting, isCustom: true })).toContain(
-    `${start} expire at 2030-01-01T01:00:00.000Z; new proxies`,
-  );
+  expect(describeLifetime(PRIVATE, { ...waiting, isCustom: true })).toContain(provisional);
 });
 
 test("a token can be extended to ten years from now, and no further", () => {
