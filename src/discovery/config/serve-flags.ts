@@ -173,7 +173,7 @@ export const SERVE_FLAGS = {
       LIFETIME_MS_MAX,
     ),
     "cluster-ttl": duration(
-      "minimum lifetime of a token after completion or a report; 0s is unlimited",
+      "how long a complete token lasts after its cluster was last seen, synced or reported, or a proxy started from it; 0s is unlimited",
       "0s",
       0,
       LIFETIME_MS_MAX,

@@ -170,6 +170,7 @@ export async function readConfig(
       "invalidField",
       "cannot wait for the size of a token, which never changes; remove wait=true",
     );
+  services.discovery.use.recordStart(cluster, services.discovery.tokens.now());
   return v2Response(200, formatEventBody("get", toNode(cluster)), index);
 }
 

@@ -60,7 +60,7 @@ export function describeLifetime(rules: Rules, cluster: TokenCluster): string {
 export function describeNeed({ clusterTtlMs }: Rules, cluster: TokenCluster): string {
   if (isExpiryProvisional(cluster)) {
     if (clusterTtlMs === undefined) return "once it is complete, they never expire";
-    const renewal = cluster.kind === "signed" ? " after its last report" : "";
+    const renewal = cluster.kind === "signed" ? " after its last report" : " after its last use";
     return `once it is complete, they last for at least ${formatDuration(clusterTtlMs)}${renewal}`;
   }
   if (cluster.kind === "signed")
@@ -69,7 +69,11 @@ export function describeNeed({ clusterTtlMs }: Rules, cluster: TokenCluster): st
       : "new machines and clients that use DNS need them, and the cluster's reports postpone that time";
   if (isPermanent(cluster))
     return "members that boot with --discovery-srv need the names for as long as they run, so delete the token only when its cluster is gone";
-  return "new proxies and anything that uses --discovery-srv need them, but members that booted from the discovery URL restart without them";
+  const renewal =
+    getExpiry(cluster) === undefined
+      ? ""
+      : "; that time is postponed when the cluster is seen or synced, or a proxy starts from the URL";
+  return `new proxies and anything that uses --discovery-srv need them, but members that booted from the discovery URL restart without them${renewal}`;
 }
 
 /**

@@ -69,6 +69,8 @@ export class RegistryKv {
           rejectMissing(range.token, found, this.#services.urls.getCallBaseUrl(call));
         requireOpen(found.cluster, this.#services.dns);
       }
+      const { use, tokens } = this.#services.discovery;
+      if (hasKeys && isForSize) use.recordStart(found.cluster, tokens.now());
       const pairs = hasKeys ? listPairs(found.cluster, range) : [];
       return buildRangeResponse(pairs, request, buildV3Header(found.index));
     } catch (error) {

@@ -1,17 +1,20 @@
 /** With the default flags, a token lasts as long as its cluster. A fleet keeps its discovery URL in a machine image for years. */
+import { Resolver } from "node:dns/promises";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { PATIENT, PROXY_READY, READY, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { STORE } from "#test/support/test-store.ts";
 
 const ADDRESSES = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
-const YEAR_MS = 365 * 86_400_000;
+const DAY_MS = 86_400_000;
+const YEAR_MS = 365 * DAY_MS;
 
 /** The service distrusts a jump of the system's clock, so this moves the monotonic clock along with it. */
 function createRunningClock(lab: Lab) {
@@ -70,4 +73,43 @@ test("a year later, new proxies start from the URL and clients find the cluster,
   expect(await service.curl(`${etcdProxy.clientUrl}/v2/members`)).toContain("infra2");
   for (const way of [`--endpoints=${ourProxy.clientUrl}`, `--discovery-srv=${domain}`])
     expect(await etcdctl(way, "get", "--print-value-only", "greeting")).toMatch(/^hello$/m);
+});
+
+test("with --cluster-ttl, every kind of proxy postpones the expiry once a day, and a DNS query does not", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
+  const clock = createRunningClock(lab);
+  const flags = ["--cluster-ttl=720h", "--follow=off"];
+  const service = await Quorate.start(lab, { env: clock.env, flags });
+  const url = await service.newToken("size=1");
+  const v2 = [`--discovery=${url}`];
+  const v3 = [`--discovery-token=${new URL(url).pathname.slice(1)}`, `--discovery-endpoints=${service.url}`];
+  await waitUntilReady([await startMember(lab, etcd, { name: "only", flags: v2 })]);
+  const readExpiry = async (): Promise<number> => Date.parse((await service.status(url)).expires_at ?? "");
+  const first = await readExpiry();
+
+  clock.skip(10 * DAY_MS);
+  const resolver = new Resolver();
+  resolver.setServers([service.dns]);
+  expect(await resolver.resolveSrv(`_etcd-server._tcp.${await service.fetchDomain(url)}`)).toHaveLength(1);
+  expect(await readExpiry()).toBe(first);
+
+  const proxies = [
+    [etcd, [...v2, "--proxy=on"]],
+    [etcd, v2],
+    [node, [...v2, "--proxy=on"]],
+    [node, v3],
+  ] as const;
+  for (const [at, [program, proxyFlags]] of proxies.entries()) {
+    const skippedMs = (at + 1) * 20 * DAY_MS;
+    clock.skip(skippedMs);
+    await startMember(lab, program, { name: `proxy${at}`, flags: proxyFlags });
+    await eventually(
+      "the expiry is postponed",
+      async () => (await readExpiry()) >= first + skippedMs || undefined,
+    );
+  }
+  const last = await readExpiry();
+  clock.skip(80.5 * DAY_MS);
+  await service.curl("--fail-with-body", `${url}/_config/size`);
+  expect(await readExpiry()).toBe(last);
 });

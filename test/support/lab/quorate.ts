@@ -32,6 +32,8 @@ export interface QuorateOptions {
 export interface Status {
   readonly size: number;
   readonly missing: number;
+  readonly expires_at?: string;
+  readonly warnings: readonly string[];
   readonly members: readonly { readonly id: string; readonly name: string; readonly role: string }[];
 }
 

@@ -115,6 +115,7 @@ export function renderMissingTokenPage(
   return {
     title,
     main: html`${verdict("neutral", title, detail)}
+${tombstone?.contents && html`<p>Until ${renderDate(tombstone.forgetAt)}, the operator can bring it back with <code>quorate token restore URL</code>.</p>`}
 <p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If it booted with <code>--discovery-srv</code>, its members can no longer find each other, and you have to <a href="${root}docs/troubleshoot/repair#the-members-dns-names-are-gone">repair it</a>.</p>
 <p>If a member of a running cluster has lost its data, <a href="${root}docs/bootstrap/members#replace-a-failed-member">replace that member</a>, because a new token would start an empty cluster.</p>
 <p>For a new cluster, create a new token and start every member with it.</p>
@@ -256,12 +257,15 @@ function renderFieldError(field: Field, rejected: RejectedForm | undefined): Mar
  * service/event-log.ts change.
  */
 function renderAboutSection(options: ServeOptions): Markup {
-  const { contact, tokenTtlMs, clusterTtlMs, allowCustomTokens, dnsAllowedDomains, listenDns } = options;
+  const { contact, tokenTtlMs, clusterTtlMs, publicHost, dnsAllowedDomains, listenDns } = options;
   const lifetime = formatExactDuration(tokenTtlMs);
   const clusterTtl = clusterTtlMs === undefined ? undefined : formatExactDuration(clusterTtlMs);
   const afterCompletion =
     clusterTtl === undefined ? "until somebody deletes it" : `for at least ${clusterTtl}`;
-  const renewal = clusterTtl === undefined ? "" : " Each report of a signed cluster starts that time again.";
+  const renewal =
+    clusterTtl === undefined
+      ? ""
+      : " That time starts again when its cluster is seen, synced or reports, or a proxy starts from its URL.";
   return html`<section aria-labelledby="about">
 <h2 id="about">About this service</h2>
 <p>Once its cluster is complete, a token lasts ${afterCompletion}. Your cluster&rsquo;s keys and values never reach this service.${contact === undefined ? "" : html` Its operator is <a href="mailto:${contact}">${contact}</a>.`}</p>
@@ -269,13 +273,13 @@ function renderAboutSection(options: ServeOptions): Markup {
 <summary>What is stored, and for how long</summary>
 <dl class="about">
 <dt>Lifetime</dt>
-<dd>A token may wait ${lifetime} for its members, and then lasts ${afterCompletion}.${renewal}${allowCustomTokens ? ` A token with a custom name always expires after ${lifetime}.` : ""} A token with a member list${dnsAllowedDomains.length > 0 ? " or its own domain" : ""} is kept until somebody deletes it.</dd>
+<dd>A token may wait ${lifetime} for its members, and then lasts ${afterCompletion}.${renewal} A token with a member list${dnsAllowedDomains.length > 0 ? " or its own domain" : ""} is kept until somebody deletes it.</dd>
 <dt>Stored</dt>
 <dd>Each token with its settings, its members&rsquo; names and URLs, its last rejected registrations and a signed token&rsquo;s last report. The time and IP address of each of these requests are stored with them.</dd>
 <dt>Visible to</dt>
 <dd>The operator, and anybody who has the discovery URL.${listenDns.length > 0 ? " Anybody who knows a token\u2019s DNS name can look up its members\u2019 addresses." : ""}</dd>
 <dt>After expiry</dt>
-<dd>An expired or deleted token is remembered with its creator&rsquo;s IP address for ${lifetime}. For a deleted signed token, this can last up to a year.</dd>
+<dd>An expired or deleted token is remembered with its creator&rsquo;s IP address for ${lifetime}. For a deleted signed token, this can last up to a year.${publicHost === undefined ? " A complete token that was deleted is kept whole for that time, so that the operator can bring it back." : ""}</dd>
 <dt>Logs</dt>
 <dd>The log has IP addresses, labels, members&rsquo; names and URLs, and a hash of each token. The operator decides how long logs and backups are kept.</dd>
 </dl>

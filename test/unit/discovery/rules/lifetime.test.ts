@@ -22,7 +22,7 @@ test("a token keeps its date while it waits, and loses it with its last founder"
   expect(isPermanent(complete)).toBe(false);
 });
 
-test("--cluster-ttl counts from the last founder, and a proxy does not renew it", () => {
+test("--cluster-ttl counts from the last founder, and a proxy's registration does not renew it", () => {
   const complete = register(PUBLIC, newCluster(1), 1);
   expect(complete.expiresAt).toBe(LATER + 720 * HOUR_MS);
   expect(register(PUBLIC, complete, 2, LATER + HOUR_MS).expiresAt).toBe(complete.expiresAt);
@@ -52,7 +52,7 @@ test("the lifetime is described truthfully before and after completion", () => {
   const provisional = `${start} expire at 2030-01-01T01:00:00.000Z unless the cluster is complete by then`;
   expect(describeLifetime(PRIVATE, waiting)).toBe(`${provisional}; once it is complete, they never expire`);
   expect(describeLifetime(PUBLIC, waiting)).toBe(
-    `${provisional}; once it is complete, they last for at least 720h`,
+    `${provisional}; once it is complete, they last for at least 720h after its last use`,
   );
   expect(describeLifetime(PRIVATE, register(PRIVATE, waiting, 1))).toContain(
     `${start} never expire; new proxies`,
