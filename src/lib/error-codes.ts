@@ -46,6 +46,8 @@ export type RejectionCode =
    * The ID is already registered, either with a different value, or with the same value in a cluster that is complete.
    */
   | "member_exists"
+  /** The founder was down when its token completed, and has to start from a static list. */
+  | "founder_unstarted"
   | "less_protection"
   | "protection_mismatch"
   | "name_taken"

@@ -6,6 +6,7 @@
 import { existsSync } from "node:fs";
 import { getSocketPath } from "#agent/api/port-record.ts";
 import { describeData } from "#agent/member/data/read-data.ts";
+import { ServerProbe } from "#cli/support/server-probe.ts";
 import { extractToken } from "#discovery-api/client/http/token-url.ts";
 import { SEE_START_OVER } from "#discovery-api/client/registration/rules.ts";
 import { SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
@@ -43,6 +44,7 @@ import { tryFiles, withResolvedPaths } from "./dry-run/files.ts";
 import { tryJoiner } from "./dry-run/joiner.ts";
 import { type MemberState, tryListen } from "./dry-run/listen.ts";
 import { tryProxy } from "./dry-run/proxy.ts";
+import { tryUnstartedFounder } from "./dry-run/unstarted-founder.ts";
 import { tryWildcard } from "./dry-run/wildcard.ts";
 import type { InspectedLaunch } from "./files/launch.ts";
 import { findRelease } from "./find-release.ts";
@@ -128,7 +130,9 @@ export async function diagnoseNode(
     { ...flags, seen: origin === "" ? flags.seen : `${flags.seen} (${origin})`, findings: settings },
     diagnoseDisk(config, launch, disk, found, listen.isStopped),
     listen.section,
-    ...(found.section === undefined ? [] : [found.section]),
+    ...(found.section === undefined
+      ? []
+      : [await tryUnstartedFounder(found.section, config, new ServerProbe(tls, options.timeoutMs))]),
     ...(isJoining ? [await tryJoiner(join, config, launch)] : []),
     ...(proxy === undefined ? [] : [proxy.section]),
     ...(!(lacksSecret && derivedTls?.peer) ? await diagnosePeers(known, context, options) : []),

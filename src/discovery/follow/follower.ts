@@ -3,12 +3,20 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import type { Logger } from "pino";
+import type { PeerAnswer } from "#etcd-api/peers/choose-cluster.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { FollowPolicy } from "../access/follow-policy.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Registry } from "../registry/registry.ts";
-import { isComplete, type Token, type TokenCluster } from "../rules/cluster.ts";
+import {
+  isComplete,
+  listRegisteredVoters,
+  type OpenCluster,
+  type Token,
+  type TokenCluster,
+} from "../rules/cluster.ts";
+import { MEMBERS_MAX } from "../rules/follow/choose-view.ts";
 import { STALE_MS } from "../rules/follow/condition.ts";
 import { type Followed, isFollowable, listKnownMembers } from "../rules/follow/known-members.ts";
 import type { LookMemory, Observed } from "../rules/follow/observe.ts";
@@ -35,6 +43,8 @@ const LOCK_RETRY_MS = 5000;
 /** Beyond this many tokens, the oldest silent ones are only looked at when somebody reads them. */
 const WATCHES_MAX = 120_000;
 const READS_REMEMBERED_MAX = 10_000;
+/** `askFounders` asks for one token at most once in this many milliseconds, and for this many tokens in that time. */
+const FOUNDER_ANSWERS = { ttl: 3000, max: 16 };
 
 /** A token that is being followed. Its times are from `performance.now`. */
 interface Watch extends Scheduled {
@@ -64,6 +74,7 @@ export class Follower {
   readonly #schedule = new LookSchedule<Watch>(performance.now());
   /** When a read last brought a look, or the peers demanded a certificate. */
   readonly #askedAt = new LRUCache<Token, number>({ max: READS_REMEMBERED_MAX });
+  readonly #founderAnswers = new LRUCache<Token, Promise<readonly PeerAnswer[]>>(FOUNDER_ANSWERS);
   readonly #stopping = new AbortController();
   readonly #leading: Promise<void>;
   /** Only runs while there are watches. */
@@ -89,6 +100,23 @@ export class Follower {
     const permit = this.#options.policy.getPermit(cluster);
     const addresses = listKnownMembers(cluster).flatMap((member) => member.addresses);
     return permit !== undefined && addresses.some((url) => isAllowed(permit, url));
+  }
+
+  /** Asks a token's founders for their members now. Returns no answers if the service may not ask, or is too busy. */
+  askFounders(cluster: OpenCluster): Promise<readonly PeerAnswer[]> {
+    const permit = cluster.settings.follow === false ? undefined : this.#options.policy.getPermit(cluster);
+    const recent = this.#founderAnswers.get(cluster.token);
+    if (recent !== undefined) return recent;
+    this.#founderAnswers.purgeStale();
+    if (permit === undefined || this.#founderAnswers.size >= FOUNDER_ANSWERS.max) return Promise.resolve([]);
+    const asker = new PeerAsker(permit, this.#stopping.signal, () => undefined);
+    const urls = listRegisteredVoters(cluster).flatMap(({ peerUrls }) => peerUrls);
+    const answers = asker.askForMembers(urls.slice(0, MEMBERS_MAX)).then(
+      () => asker.answers,
+      () => [],
+    );
+    this.#founderAnswers.set(cluster.token, answers);
+    return answers;
   }
 
   async close(): Promise<void> {

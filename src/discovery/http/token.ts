@@ -20,6 +20,7 @@ import type { Caller, RegisterRequest } from "../rules/requests.ts";
 import { checkNotSigned } from "../rules/signed/signed-only.ts";
 import { NO_DNS_NAME } from "../rules/warnings.ts";
 import type { TokenLookup } from "../service/live-tokens.ts";
+import { listUnstartedWarnings, registerOrAdvise } from "../service/unstarted-founders.ts";
 import type { BrowserPages } from "./browser/pages.ts";
 import type { App, HttpContext, HttpEnv, HttpHandler, HttpServices } from "./context.ts";
 import { serveOwnKeyPoll, servePoll } from "./long-poll.ts";
@@ -113,8 +114,14 @@ export async function readToken(
   if (query.domain) return readDomain(services, c);
   if (query.zone !== undefined) return readZoneFile(services, c, query.zone);
   if (isPoll(c, query)) return servePoll(services, c, await findOpenToken(services, c, "poll"), query);
-  if (query.status || accept?.includes(STATUS_TYPE))
-    return respondWithStatus(services, await findLiveToken(c));
+  if (query.status || accept?.includes(STATUS_TYPE)) {
+    const found = await findLiveToken(c);
+    return respondWithStatus(
+      services,
+      found,
+      await listUnstartedWarnings(services, found.cluster, c.get("slot")),
+    );
+  }
   const kind = query.wait === undefined ? negotiateResponseKind(accept) : "data";
   if (kind === "events" && c.req.method === "GET") return pages.serveEvents(c);
   if (kind !== "data") return pages.serveCluster(c);
@@ -187,11 +194,8 @@ export const REGISTER_PARAMETERS = v.object({
   prevExist: defineBoolean("if true, the member must be registered already"),
 });
 
-export async function putMember(
-  { clients, discovery, metrics, urls }: HttpServices,
-  c: HttpContext,
-  id: string,
-): Promise<Response> {
+export async function putMember(services: HttpServices, c: HttpContext, id: string): Promise<Response> {
+  const { clients, discovery, metrics, urls } = services;
   const token = c.get("token");
   checkNotSigned(token);
   const { value = "", prevExist } = parseEtcdParameters(REGISTER_PARAMETERS, getPutParameters(c));
@@ -212,7 +216,8 @@ export async function putMember(
     discoveryUrls: urls.listCandidates(c, tokenPath, getDiscoveryUrlQuery(c)),
     publicUrl: urls.publicUrl,
   };
-  const { member, role, created, index, warnings } = await discovery.register(request, c.req.raw.signal);
+  const registration = await registerOrAdvise(services, request, c.get("slot"), c.req.raw.signal);
+  const { member, role, created, index, warnings } = registration;
   metrics.countRegistration(role, created);
   return v2Response(
     201,

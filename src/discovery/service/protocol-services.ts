@@ -1,13 +1,14 @@
 /** The dependencies and settings that the HTTP routes and the gRPC methods share. */
 
 import type { Logger } from "pino";
+import type { PeerAnswer } from "#etcd-api/peers/choose-cluster.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import type { Access } from "../access/access.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls, RateLimit, RequestSlots } from "../access/client-limits.ts";
 import type { PublicUrls } from "../access/public-url.ts";
 import type { ServeOptions } from "../config/serve-flags.ts";
-import type { TokenCluster } from "../rules/cluster.ts";
+import type { OpenCluster, TokenCluster } from "../rules/cluster.ts";
 import type { ClientName, RRset } from "../rules/dns-records.ts";
 import type { Watcher } from "../rules/fleet.ts";
 import type { ServiceMetrics } from "./metrics.ts";
@@ -27,7 +28,9 @@ export interface ProtocolServices {
   /** Prints a token's records below any domain, even if DNS is disabled (dns/zone-file.ts). */
   readonly formatZoneFile: (cluster: TokenCluster, domain: string, clientPort: number | undefined) => string;
   /** Undefined with `--follow off`. */
-  readonly follower?: Watcher | undefined;
+  readonly follower?:
+    | (Watcher & { askFounders(cluster: OpenCluster): Promise<readonly PeerAnswer[]> })
+    | undefined;
   /** Undefined if DNS is disabled. */
   readonly dns?: PublishedNames | undefined;
 }

@@ -21,6 +21,7 @@ const STATUSES = {
   not_complete: ["conflict", Code.failedPrecondition],
   value_malformed: ["invalidField", Code.invalidArgument],
   member_exists: ["alreadyExists", Code.alreadyExists],
+  founder_unstarted: ["readOnly", Code.failedPrecondition],
   less_protection: ["invalidField", Code.failedPrecondition],
   protection_mismatch: ["invalidField", Code.failedPrecondition],
   name_taken: ["invalidField", Code.failedPrecondition],

@@ -20,11 +20,13 @@ import { rejectMissingToken, requireOpen } from "../rules/cluster-rules.ts";
 import { getWantedSize } from "../rules/current-members.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
 import { formatNewTokenCommand, rejectRequest, TokenGoneError } from "../rules/rejection.ts";
+import type { RegisterRequest } from "../rules/requests.ts";
 import { checkNotSigned, isSignedToken } from "../rules/signed/signed-only.ts";
 import { tokenToV3Name } from "../rules/v3-name.ts";
 import type { TokenLookup } from "../service/live-tokens.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 import type { StoredRegistration } from "../service/service.ts";
+import { registerOrAdvise } from "../service/unstarted-founders.ts";
 import { FirstRequests } from "./first-request.ts";
 import {
   buildV3Header,
@@ -88,7 +90,7 @@ export class RegistryKv {
     return discovery.tokens.find(token, "watched");
   }
 
-  async put(request: PutRequest, call: ServerCall): Promise<PutResponse> {
+  async put(request: PutRequest, call: ServerCall, slot: Slot): Promise<PutResponse> {
     if (request.key.length === 0) throw RPC_ERRORS.emptyKey;
     if (request.lease !== 0n || request.ignoreValue || request.ignoreLease) {
       throw new RpcError(
@@ -104,7 +106,7 @@ export class RegistryKv {
       const { cluster, created, index } =
         key.type === "size"
           ? await this.#putSize(key.token, value, call)
-          : await this.#putMember(key.token, key.id, value, call);
+          : await this.#putMember(key.token, key.id, value, call, slot);
       const range = request.prevKv && !created ? parseTokenRange(request.key, new Uint8Array()) : undefined;
       const [before] = range === undefined ? [] : listPairs(cluster, range);
       return create(PutResponseSchema, {
@@ -149,12 +151,18 @@ export class RegistryKv {
     return discovery.createCustom(token, { size, caller });
   }
 
-  async #putMember(token: Token, id: MemberId, value: string, call: ServerCall): Promise<PutResult> {
+  async #putMember(
+    token: Token,
+    id: MemberId,
+    value: string,
+    call: ServerCall,
+    slot: Slot,
+  ): Promise<PutResult> {
     const { discovery, clients, metrics, urls } = this.#services;
     const found = isMintedToken(token) ? undefined : await discovery.tokens.find(token);
     if (found?.type === "unknown") rejectMissing(token, found, urls.getCallBaseUrl(call));
     const from = clients.getCallAddress(call);
-    const registration = await discovery.register({
+    const request: RegisterRequest = {
       token,
       protocol: "v3",
       id,
@@ -163,7 +171,8 @@ export class RegistryKv {
       isRelayed: clients.isCallRelayed(call),
       connection: parseConnectionName(call.metadata(CONNECTION_HEADER)),
       discoveryUrls: [],
-    });
+    };
+    const registration = await registerOrAdvise(this.#services, request, slot);
     metrics.countRegistration(registration.role, registration.created);
     // The commit blocked the event loop. Wait one turn to notice a client that disconnected meanwhile.
     await nextTurn();

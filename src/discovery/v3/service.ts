@@ -46,7 +46,7 @@ export function createV3Methods(services: ProtocolServices): Methods {
 
   return new Map<string, Method>([
     serveUnary(services, KV.method.range, (request, call, slot) => kv.range(request, call, slot)),
-    serveUnary(services, KV.method.put, (request, call) => kv.put(request, call)),
+    serveUnary(services, KV.method.put, (request, call, slot) => kv.put(request, call, slot)),
     [getMethodPath(KV.method.deleteRange), UNSUPPORTED],
     [getMethodPath(KV.method.txn), UNSUPPORTED],
     [getMethodPath(KV.method.compact), UNSUPPORTED],

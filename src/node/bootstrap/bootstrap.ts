@@ -15,6 +15,7 @@ import {
   type RegistrationMark,
   type TokenProtocol,
 } from "#discovery-api/client/registration/token-protocol.ts";
+import { explainUnstartedFounder } from "#discovery-api/client/registration/unstarted-founder.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
@@ -177,10 +178,8 @@ function resolveInitialCluster(
   return findSrvMembers(config, role, { names, addresses, logger });
 }
 
-async function bootstrapByDiscovery(
-  config: NodeConfig,
-  { logger, signal }: BootstrapTools,
-): Promise<Bootstrap> {
+async function bootstrapByDiscovery(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
+  const { logger, signal } = tools;
   const { registerProxy } = await import("./register-proxy.ts");
   const { name, advertisePeerUrls: peerUrls } = config;
   const context = { mark: getRegistrationMark(config), logger, signal };
@@ -190,6 +189,7 @@ async function bootstrapByDiscovery(
       name,
     );
   } catch (error) {
+    if (hasCode(error, "duplicate_id")) await checkNotUnstarted(config, tools);
     if (!(error instanceof RefusedError) || config.discoveryFallback !== "proxy") throw error;
     if (!EXTRA_ERRORS.has(error.code)) throw error;
     // The service may have rejected this node after another one took the last place, and a proxy needs no place.
@@ -205,6 +205,24 @@ async function bootstrapByDiscovery(
     await registerProxy(config, signal);
     return { type: "proxy", ...toFirstPeers(founders) };
   }
+}
+
+/** The node asks its peers itself, because the service may not reach them. @throws RefusedError founder_unstarted */
+async function checkNotUnstarted(config: NodeConfig, { client, signal }: BootstrapTools): Promise<void> {
+  const founders = await readFounders(config, signal).catch(() => undefined);
+  const ownUrls = config.advertisePeerUrls.toSorted();
+  if (founders?.members.get(config.name)?.toSorted().join() !== ownUrls.join()) return;
+  const others = listPeerUrls(founders).filter((url) => !ownUrls.includes(url));
+  const asked = others.map(async (url) => ({
+    url,
+    cluster: await client.fetchMembers(url, FOUNDED_TIMEOUT_MS),
+  }));
+  const answers = (await Promise.allSettled(asked)).flatMap((it) =>
+    it.status === "fulfilled" ? it.value : [],
+  );
+  const found = explainUnstartedFounder(founders, config.name, answers);
+  if (found !== undefined)
+    throw new RefusedError("founder_unstarted", found.problem, { advice: found.advice });
 }
 
 /** Computes the IDs of a new cluster. @throws RefusedError local_name */

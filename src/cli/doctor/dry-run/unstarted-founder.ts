@@ -1,0 +1,39 @@
+/** Tells a founder that never started from one that has lost its data, by asking its peers with its own TLS files. */
+
+import type { ServerProbe } from "#cli/support/server-probe.ts";
+import {
+  buildInitialCluster,
+  formatMemberValue,
+} from "#discovery-api/client/registration/initial-cluster.ts";
+import { explainUnstartedFounder } from "#discovery-api/client/registration/unstarted-founder.ts";
+import type { PeerAnswer } from "#etcd-api/peers/choose-cluster.ts";
+import { getMembers } from "#etcd-api/peers/peer-requests.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { getDiscoveryToken } from "#node/bootstrap/bootstrap.ts";
+import { type ReportSection, toErrorFinding } from "../finding.ts";
+import { requireExpectedError } from "../node-messages.ts";
+
+/** Returns the token's section, in which the flags that start the member replace the advice for lost data. */
+export async function tryUnstartedFounder(
+  section: ReportSection,
+  config: NodeConfig,
+  { tls, timeoutMs }: ServerProbe,
+): Promise<ReportSection> {
+  const { findings, registered = [] } = section;
+  const errors = findings.filter(({ severity }) => severity === "error");
+  // Any other error could mean that the founders do not form a valid list.
+  if (errors.length !== 1 || errors[0]?.code !== "member_lost_data") return section;
+  const voters = registered.filter(({ role }) => role === "voter");
+  const ask = (url: string): Promise<PeerAnswer> =>
+    getMembers(url, { tls: tls.options, timeoutMs }).then(
+      (cluster) => ({ url, cluster }),
+      (failure: unknown) => ({ url, failure: requireExpectedError(failure).message }),
+    );
+  const answers = await Promise.all(voters.flatMap(({ urls }) => urls).map(ask));
+  const values = voters.map(({ name, urls }) => formatMemberValue(name, urls));
+  const founders = buildInitialCluster(values, getDiscoveryToken(config));
+  const found = explainUnstartedFounder(founders, config.name, answers);
+  if (found === undefined) return section;
+  const finding = toErrorFinding("founder_unstarted", found);
+  return { ...section, findings: findings.map((it) => (it === errors[0] ? finding : it)) };
+}
