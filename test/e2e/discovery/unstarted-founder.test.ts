@@ -1,7 +1,15 @@
 /** A founder is killed while it waits, and the token completes without it. It is told how to start, but a wiped one is not. */
 import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { etcd34, etcd35, etcd36, etcd37, QUORATE } from "#test/support/lab/binaries.ts";
+import {
+  type EtcdBinaries,
+  etcd34,
+  etcd35,
+  etcd36,
+  etcd37,
+  type Found,
+  QUORATE,
+} from "#test/support/lab/binaries.ts";
 import {
   DUPLICATE,
   etcdctl,
@@ -19,7 +27,7 @@ import { buildMemberCommand, examine } from "#test/unit/cli/doctor/support.ts";
 
 const COMMAND = /--initial-cluster \S+ --initial-cluster-token \S+ --initial-cluster-state new/;
 
-const ROWS = selectRows(
+const ROWS = selectRows<{ name: string; found: Found<EtcdBinaries>; isV3: boolean; hasQuorum: boolean }>(
   [
     { name: "etcd 3.5 over v2, without a quorum", found: etcd35, isV3: false, hasQuorum: false },
     { name: "etcd 3.7 over v3, with a quorum", found: etcd37, isV3: true, hasQuorum: true },

@@ -191,6 +191,7 @@ async function operate(
     kv.put(
       create(PutRequestSchema, { key: Buffer.from(key + path), value: Buffer.from(text), prevKv: true }),
       call,
+      new Slot(new FairSlots(1), "", call),
     );
   const registrations = [() => putV2(`/${id}`, value), () => putV3(`/members/${id}`, value)];
   const edits = [
