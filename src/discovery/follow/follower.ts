@@ -43,8 +43,16 @@ const LOCK_RETRY_MS = 5000;
 /** Beyond this many tokens, the oldest silent ones are only looked at when somebody reads them. */
 const WATCHES_MAX = 120_000;
 const READS_REMEMBERED_MAX = 10_000;
-/** `askFounders` asks for one token at most once in this many milliseconds, and for this many tokens in that time. */
-const FOUNDER_ANSWERS = { ttl: 3000, max: 16 };
+/** `askFounders` asks for one token at most this often. */
+const FOUNDER_INTERVAL_MS = 500;
+/** It asks for this many tokens in a few seconds, and gives no answers for further ones. */
+const FOUNDER_TOKENS_MAX = 16;
+
+interface FounderRound {
+  /** From `performance.now`. */
+  readonly startsAt: number;
+  readonly answers: Promise<readonly PeerAnswer[]>;
+}
 
 /** A token that is being followed. Its times are from `performance.now`. */
 interface Watch extends Scheduled {
@@ -74,7 +82,7 @@ export class Follower {
   readonly #schedule = new LookSchedule<Watch>(performance.now());
   /** When a read last brought a look, or the peers demanded a certificate. */
   readonly #askedAt = new LRUCache<Token, number>({ max: READS_REMEMBERED_MAX });
-  readonly #founderAnswers = new LRUCache<Token, Promise<readonly PeerAnswer[]>>(FOUNDER_ANSWERS);
+  readonly #founderRounds = new LRUCache<Token, FounderRound>({ ttl: 6 * FOUNDER_INTERVAL_MS, max: FOUNDER_TOKENS_MAX });
   readonly #stopping = new AbortController();
   readonly #leading: Promise<void>;
   /** Only runs while there are watches. */
@@ -102,20 +110,26 @@ export class Follower {
     return permit !== undefined && addresses.some((url) => isAllowed(permit, url));
   }
 
-  /** Asks a token's founders for their members now. Returns no answers if the service may not ask, or is too busy. */
+  /**
+   * Asks a token's founders for their members. Callers only share a round that has not begun yet, because a founder can
+   * join and lose its data within seconds. Returns no answers if the service may not ask, or is too busy.
+   */
   askFounders(cluster: OpenCluster): Promise<readonly PeerAnswer[]> {
     const permit = cluster.settings.follow === false ? undefined : this.#options.policy.getPermit(cluster);
-    const recent = this.#founderAnswers.get(cluster.token);
-    if (recent !== undefined) return recent;
-    this.#founderAnswers.purgeStale();
-    if (permit === undefined || this.#founderAnswers.size >= FOUNDER_ANSWERS.max) return Promise.resolve([]);
+    const rounds = this.#founderRounds;
+    rounds.purgeStale();
+    const last = rounds.get(cluster.token);
+    if (permit === undefined || (last === undefined && rounds.size >= rounds.max)) return Promise.resolve([]);
+    const now = performance.now();
+    if (last !== undefined && last.startsAt > now) return last.answers;
+    const startsAt = last === undefined ? now : Math.max(now, last.startsAt + FOUNDER_INTERVAL_MS);
     const asker = new PeerAsker(permit, this.#stopping.signal, () => undefined);
     const urls = listRegisteredVoters(cluster).flatMap(({ peerUrls }) => peerUrls);
-    const answers = asker.askForMembers(urls.slice(0, MEMBERS_MAX)).then(
-      () => asker.answers,
-      () => [],
-    );
-    this.#founderAnswers.set(cluster.token, answers);
+    const answers = sleep(startsAt - now)
+      .then(() => asker.askForMembers(urls.slice(0, MEMBERS_MAX)))
+      .then(() => asker.answers)
+      .catch(() => []);
+    rounds.set(cluster.token, { startsAt, answers });
     return answers;
   }
 

@@ -18,7 +18,7 @@ import type { StoredRegistration } from "./service.ts";
 type Services = Pick<ProtocolServices, "discovery" | "follower">;
 
 /** A status waits this long for the peers. A proxy that starts only waits two seconds for the status. */
-const STATUS_WAIT_MS = 1000;
+const STATUS_WAIT_MS = 1200;
 
 /**
  * Registers a member, and corrects the rejection of a founder that has never started.

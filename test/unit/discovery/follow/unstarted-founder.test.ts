@@ -29,10 +29,12 @@ async function start(change: (cluster: FakeCluster) => void = () => undefined, q
   return { url, cluster, register };
 }
 
-test("a founder that restarts in a loop gets the flags each time, but does not cause a request each time", async () => {
+test("concurrent registrations share the requests to the peers, but none gets an answer from before it arrived", async () => {
   const { url, cluster, register } = await start();
-  for (let n = 0; n < 20; n++) expect(await register()).toContain(`--initial-cluster-token ${url} `);
+  for (const text of await Promise.all(Array.from({ length: 20 }, register))) expect(text).toContain(`--initial-cluster-token ${url} `);
   expect(cluster.peers[1]?.requests.length).toBeLessThan(20);
+  CASES["it has client URLs"]?.(cluster);
+  expect(await register()).toContain("has already joined");
 });
 
 const CASES: Record<string, (cluster: FakeCluster) => void> = {

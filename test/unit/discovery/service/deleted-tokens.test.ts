@@ -24,16 +24,16 @@ async function open(options: HarnessOptions = {}) {
   const toToken = (path: string): Token => path.replace(/^\/(v2\/keys\/)?/, "") as Token;
   return {
     ...harness,
-    async complete(query = ""): Promise<string> {
+    complete: async (query = ""): Promise<string> => {
       const path = await createToken(`?size=1&${query}`);
       expect((await put(`${path}/a1`, M1)).status).toBe(201);
       return path;
     },
     find: (path: string) => discovery.tokens.find(toToken(path)),
-    async remove(path: string): Promise<void> {
+    remove: async (path: string): Promise<void> => {
       expect((await app.request(path, { method: "DELETE", headers })).status).toBe(200);
     },
-    async restore(path: string): Promise<Response> {
+    restore: async (path: string): Promise<Response> => {
       return app.request(`/admin/tokens/${encodeURIComponent(toToken(path))}`, { method: "PUT", headers });
     },
   };
