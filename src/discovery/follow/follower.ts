@@ -82,7 +82,10 @@ export class Follower {
   readonly #schedule = new LookSchedule<Watch>(performance.now());
   /** When a read last brought a look, or the peers demanded a certificate. */
   readonly #askedAt = new LRUCache<Token, number>({ max: READS_REMEMBERED_MAX });
-  readonly #founderRounds = new LRUCache<Token, FounderRound>({ ttl: 6 * FOUNDER_INTERVAL_MS, max: FOUNDER_TOKENS_MAX });
+  readonly #founderRounds = new LRUCache<Token, FounderRound>({
+    ttl: 6 * FOUNDER_INTERVAL_MS,
+    max: FOUNDER_TOKENS_MAX,
+  });
   readonly #stopping = new AbortController();
   readonly #leading: Promise<void>;
   /** Only runs while there are watches. */

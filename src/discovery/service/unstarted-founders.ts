@@ -3,8 +3,7 @@
  * the moment, so it is neither logged nor stored with the refusal.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { buildInitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
-import { explainUnstartedFounder } from "#discovery-api/client/registration/unstarted-founder.ts";
+import { explainUnstartedFounder } from "#etcd-api/peers/unstarted-founder.ts";
 import { formatProblem, hasCode, type Problem, RefusedError } from "#lib/errors.ts";
 import type { Slot } from "#lib/limits/fair-slots.ts";
 import { isComplete, listRegisteredVoters, type TokenCluster } from "../rules/cluster.ts";
@@ -80,9 +79,6 @@ async function explain(
     (text) => text !== undefined && computeDiscoveryMemberId(founder.peerUrls, text) === founder.id,
   );
   if (token === undefined) return undefined;
-  const values = founders.map(({ value }) => value);
-  const answers = (await follower?.askFounders(cluster)) ?? [];
-  return answers.length === 0
-    ? undefined
-    : explainUnstartedFounder(buildInitialCluster(values, token), name, answers);
+  const members = new Map(founders.map((it) => [it.name, it.peerUrls]));
+  return explainUnstartedFounder({ token, members }, name, (await follower?.askFounders(cluster)) ?? []);
 }

@@ -15,8 +15,8 @@ import {
   type RegistrationMark,
   type TokenProtocol,
 } from "#discovery-api/client/registration/token-protocol.ts";
-import { explainUnstartedFounder } from "#discovery-api/client/registration/unstarted-founder.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
+import { explainUnstartedFounder } from "#etcd-api/peers/unstarted-founder.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";

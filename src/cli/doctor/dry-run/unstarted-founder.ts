@@ -1,13 +1,9 @@
 /** Tells a founder that never started from one that has lost its data, by asking its peers with its own TLS files. */
 
 import type { ServerProbe } from "#cli/support/server-probe.ts";
-import {
-  buildInitialCluster,
-  formatMemberValue,
-} from "#discovery-api/client/registration/initial-cluster.ts";
-import { explainUnstartedFounder } from "#discovery-api/client/registration/unstarted-founder.ts";
 import type { PeerAnswer } from "#etcd-api/peers/choose-cluster.ts";
 import { getMembers } from "#etcd-api/peers/peer-requests.ts";
+import { explainUnstartedFounder } from "#etcd-api/peers/unstarted-founder.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { getDiscoveryToken } from "#node/bootstrap/bootstrap.ts";
 import { type ReportSection, toErrorFinding } from "../finding.ts";
@@ -20,9 +16,8 @@ export async function tryUnstartedFounder(
   { tls, timeoutMs }: ServerProbe,
 ): Promise<ReportSection> {
   const { findings, registered = [] } = section;
-  const errors = findings.filter(({ severity }) => severity === "error");
-  // Any other error could mean that the founders do not form a valid list.
-  if (errors.length !== 1 || errors[0]?.code !== "member_lost_data") return section;
+  const lost = findings.find(({ code }) => code === "member_lost_data");
+  if (lost === undefined) return section;
   const voters = registered.filter(({ role }) => role === "voter");
   const ask = (url: string): Promise<PeerAnswer> =>
     getMembers(url, { tls: tls.options, timeoutMs }).then(
@@ -30,10 +25,10 @@ export async function tryUnstartedFounder(
       (failure: unknown) => ({ url, failure: requireExpectedError(failure).message }),
     );
   const answers = await Promise.all(voters.flatMap(({ urls }) => urls).map(ask));
-  const values = voters.map(({ name, urls }) => formatMemberValue(name, urls));
-  const founders = buildInitialCluster(values, getDiscoveryToken(config));
+  const members = new Map(voters.map(({ name, urls }) => [name, urls]));
+  const founders = { token: getDiscoveryToken(config), members };
   const found = explainUnstartedFounder(founders, config.name, answers);
   if (found === undefined) return section;
   const finding = toErrorFinding("founder_unstarted", found);
-  return { ...section, findings: findings.map((it) => (it === errors[0] ? finding : it)) };
+  return { ...section, findings: findings.map((it) => (it === lost ? finding : it)) };
 }

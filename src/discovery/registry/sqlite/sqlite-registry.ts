@@ -18,7 +18,7 @@ import { rejectUsedKey } from "#discovery/rules/idempotency.ts";
 import { rejectCursor } from "#discovery/rules/rejection.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { assert, must } from "#lib/assert.ts";
-import { EnvironmentError, hasCode, InvariantError } from "#lib/errors.ts";
+import { EnvironmentError, InvariantError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createThrottledLog, type LogLine } from "#lib/log/throttled-log.ts";
 import { ChangeListeners } from "../change-listeners.ts";
@@ -35,6 +35,7 @@ import type {
   UpdateOptions,
 } from "../registry.ts";
 import {
+  isDiskFault,
   type OnDamaged,
   RejectedChangeError,
   type StoreChange,
@@ -491,11 +492,6 @@ export class SqliteRegistry implements Registry {
   async close(): Promise<void> {
     await this.#run(() => this.#db.close());
   }
-}
-
-/** SQLite reports an exceeded quota as an I/O error. */
-function isDiskFault(error: unknown): boolean {
-  return hasCode(error, "disk_full") || hasCode(error, "disk_error");
 }
 
 function parseCursor(cursor = "0"): number {

@@ -31,7 +31,8 @@ async function start(change: (cluster: FakeCluster) => void = () => undefined, q
 
 test("concurrent registrations share the requests to the peers, but none gets an answer from before it arrived", async () => {
   const { url, cluster, register } = await start();
-  for (const text of await Promise.all(Array.from({ length: 20 }, register))) expect(text).toContain(`--initial-cluster-token ${url} `);
+  for (const text of await Promise.all(Array.from({ length: 20 }, register)))
+    expect(text).toContain(`--initial-cluster-token ${url} `);
   expect(cluster.peers[1]?.requests.length).toBeLessThan(20);
   CASES["it has client URLs"]?.(cluster);
   expect(await register()).toContain("has already joined");

@@ -47,14 +47,10 @@ test.for([true, false])("no v2 request lists or changes a signed token (exists: 
       ] as const) {
         const response = await app.request(`/${root}${below}?${query}`, { method });
         const isChange = (method === "PUT" || method === "DELETE") && !unknown.includes(root);
-        if (isChange && hasVoidSegment(`/${root}${below}`, method)) {
-          expect(await response.text()).toContain("nothing was changed");
-          continue;
-        }
-        expect(response.status, `${method} ${root}${below}`).toBeGreaterThan(400);
-        expect(await response.text()).toContain(
-          method === "GET" || method === "PUT" ? getAdvice(root) : "cause",
-        );
+        const isVoid = isChange && hasVoidSegment(`/${root}${below}`, method);
+        expect(response.status, `${method} ${root}${below}`).toBeGreaterThan(isVoid ? 399 : 400);
+        const advice = method === "GET" || method === "PUT" ? getAdvice(root) : "cause";
+        expect(await response.text()).toContain(isVoid ? "nothing was changed" : advice);
       }
   await expectUnchanged();
 });

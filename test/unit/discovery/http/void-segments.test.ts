@@ -31,11 +31,11 @@ test("no deletion with an empty or dot segment deletes a token", async () => {
   const tokens = [open, dns, CUSTOM, `/admin/tokens${open}`, "/admin/tokens/team"];
   const ends = ["/", "//", "/?recursive=true", "/.", "/%2e", "/%2F", "/members/", "/members/..", "/a/%2E./"];
   for (const path of tokens.flatMap((token) => ends.map((end) => token + end)))
-    expect(await send("DELETE", path), path).toBe(400);
+    expect([path, await send("DELETE", path)]).toEqual([path, 400]);
   expect(await send("DELETE", "/v2/keys//team")).toBe(400);
   expect(await admin.list()).toHaveLength(3);
   for (const path of [open, `${dns}/members/m2`, `/${dns}`, `${CUSTOM}?recursive=true`])
-    expect(await send("DELETE", path), path).toBe(200);
+    expect([path, await send("DELETE", path)]).toEqual([path, 200]);
   expect(await admin.list()).toEqual([]);
 });
 

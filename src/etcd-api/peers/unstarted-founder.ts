@@ -3,11 +3,18 @@
  * as the others did, with the founders as a static list. A founder that has run and lost its data must never do that: it
  * would forget its votes, and with a second one it could start an empty cluster under the old ID. Pure.
  */
-import { isRunning, type PeerAnswer } from "#etcd-api/peers/choose-cluster.ts";
-import { computeClusterId, computeMemberId } from "#etcd-api/proto/member-id.ts";
+
 import type { Problem } from "#lib/errors.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import type { InitialCluster } from "./initial-cluster.ts";
+import { computeClusterId, computeMemberId } from "../proto/member-id.ts";
+import { isRunning, type PeerAnswer } from "./choose-cluster.ts";
+
+export interface Founders {
+  /** The discovery URL or the v3 token, exactly as it was hashed into the IDs. */
+  readonly token: string;
+  /** The peer URLs by name. */
+  readonly members: ReadonlyMap<string, readonly string[]>;
+}
 
 /**
  * Returns the flags that start the founder, if running peers list it without client URLs, which a member publishes as soon
@@ -15,7 +22,7 @@ import type { InitialCluster } from "./initial-cluster.ts";
  * @param answers What the founders' peer URLs have answered just now.
  */
 export function explainUnstartedFounder(
-  { text, token, members }: InitialCluster,
+  { token, members }: Founders,
   name: string,
   answers: readonly PeerAnswer[],
 ): Problem | undefined {
@@ -27,6 +34,7 @@ export function explainUnstartedFounder(
   // A wiped peer lists everybody without client URLs, so it proves nothing. A peer that is behind may be contradicted.
   const entries = ours.filter(isRunning).map(({ cluster }) => cluster.members.find((it) => it.id === id));
   if (entries.length === 0 || !entries.every((entry) => entry?.clientUrls.length === 0)) return undefined;
+  const text = [...members].flatMap(([each, urls]) => urls.map((url) => `${each}=${url}`)).join();
   return {
     problem: `${name} was down when its token completed, and its cluster is running without it`,
     advice:
