@@ -33,7 +33,11 @@ interface Scene extends Pick<Look, "sync" | "locked" | "isClaimed"> {
 }
 
 async function open() {
-  const follower = { mayLook: true, mayLookAt: () => follower.mayLook };
+  const follower = {
+    mayLook: true,
+    mayLookAt: () => follower.mayLook,
+    askFounders: () => Promise.resolve([]),
+  };
   const harness = await openHarness({
     access: { adminKeyFile: writeSecretFile(`ops ${ADMIN_KEY}`) },
     console: { follower },
