@@ -125,6 +125,23 @@ test("token purge only selects the tokens that match all of its filters", async 
   });
 });
 
+test("token purge --silent-for selects a cluster that has been silent that long, and no other token", async () => {
+  const { discovery, registry, clock, runToken } = await openService();
+  await discovery.create({ size: 1 });
+  const gone = await discovery.create({
+    size: 1,
+    members: [{ name: "m1", peerUrl: "http://10.0.0.1:2380" }],
+  });
+  const lists = { members: [], reached: [], down: [], foreign: [], absent: [] };
+  const observation = { ...lists, state: "silent", isSynced: true, seenAt: clock.now } as const;
+  await registry.update(gone.token, () => ({ result: undefined, states: [{ ...gone, observation }] }));
+  clock.now += 3_600_000;
+  const preview = async (duration: string) =>
+    (await runToken("purge", `--silent-for=${duration}`, "--include-protected")).stdout;
+  expect(await preview("2h")).toBe("No token matches\n");
+  expect(await preview("1h")).toContain("This would delete 1 token and");
+});
+
 test("token purge keeps a token that was created with a key, unless --include-protected is set", async () => {
   const { discovery, clock, runToken } = await openService();
   const { token } = await discovery.create({ size: 1, caller: { from: "192.0.2.1", keyName: "team" } });
