@@ -114,7 +114,10 @@ async function createTokens(site: Site): Promise<StoredToken[]> {
   await create("listed", `size=3${members}`);
   await create("listed with domain", `size=3&domain=red.example.com&srv-name=blue${members}`);
 
-  await site.requestOk("DELETE", await create("deleted", "size=1"), withKey(ADMIN_KEY));
+  // The tombstone of a complete token keeps its contents.
+  const deleted = await create("deleted", "size=1");
+  await register(deleted, "f1", "infra1=http://10.0.1.1:2380");
+  await site.requestOk("DELETE", deleted, withKey(ADMIN_KEY));
 
   const signed = await startSignedMember(site, []);
   await signed.agent.stop();

@@ -126,7 +126,9 @@ export class RegistryHistory {
   /** A member that still waits on an earlier token of the same name must not miss the events of the new one. */
   async #checkIndexes(discovery: Discovery): Promise<void> {
     for (const [token, pastIndex] of this.#pastIndexes) {
-      const { index, created } = await discovery.createCustom(token, { size: SIZE });
+      const found = await discovery.tokens.find(token);
+      const created = found.type !== "live";
+      const { index } = created ? await discovery.createCustom(token, { size: SIZE }) : found;
       assert.ok(index >= pastIndex + (created ? 1 : 0), `${token} has index ${index} after ${pastIndex}`);
     }
   }
