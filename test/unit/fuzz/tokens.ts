@@ -178,6 +178,7 @@ async function operate(
       if (isCanceled) listener(RPC_ERRORS.canceled);
     },
     metadata: (_key: string): string | undefined => undefined,
+    metadataAll: (_key: string): readonly string[] => [],
   } as ServerCall;
   const incoming = { socket: { remoteAddress: `192.0.2.${random.below(2)}` }, headers: {} };
   const http = async (path: string, init?: RequestInit): Promise<void> => {
