@@ -108,6 +108,8 @@ test("the commands for this machine form clusters by URL and by DNS while the us
   const start = await copy(listed, ">DNS SRV<", ">quorate node<", ">local4<");
   await run(`${start} --initial-cluster-state existing`).waitForOutput(READY);
   await repeat(`member promote ${/Member +(\w+) added/.exec(added)?.[1]}`);
+  // The service learns of the promotion with its next look.
+  await expect.poll(() => service.status(listed)).toHaveProperty("client_endpoints.length", 4);
   const diagnosis = await output(`bin/quorate doctor ${listed}`);
   expect(diagnosis).toMatch(/4 of 4 members answer.*no errors found/s);
   // An even size is the only fault.
