@@ -48,6 +48,11 @@ test.concurrent.for(STORE_TYPES)(
     const waiting = await startMember(lab, etcd, { name: "early", flags, place });
     await waiting.program.waitForOutput(WAITING);
 
+    const custom = "/v2/keys/custom/complete";
+    await old.curl("--fail", "-XPUT", "-dvalue=1", `${custom}/_config/size`);
+    await old.curl("--fail", "-XPUT", "-dvalue=m0=http://10.0.2.10:2380", `${custom}/a0?prevExist=false`);
+    const { members: founders } = await old.status(old.url + custom);
+
     await old.program.stop();
     const service = await site.serve("current", store, LISTEN);
     const late = await startMember(lab, etcd, { name: "late", flags, place });
@@ -56,6 +61,8 @@ test.concurrent.for(STORE_TYPES)(
     // A complete token has no date, whichever version has completed it.
     expect(await service.status(completing)).not.toHaveProperty("expires_at");
     expect(await service.status(await findPath(service, "complete"))).not.toHaveProperty("expires_at");
+    await context.expect.poll(() => service.status(old.url + custom)).not.toHaveProperty("expires_at");
+    expect(await service.status(old.url + custom)).toMatchObject({ state: "complete", members: founders });
 
     const moved = await service.curl("-XPUT", `-durl=http://${SPARE}:2380`, `${url}/members/infra2`);
     expect(JSON.parse(moved)).toMatchObject({ change: "moved", published_url: peerUrl });

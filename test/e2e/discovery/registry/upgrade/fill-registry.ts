@@ -77,15 +77,16 @@ async function addOpenTokens(writer: Writer, service: Quorate): Promise<void> {
   await writer.putV3(`${v3}/members/c0`, "m0=http://10.0.2.10:2380");
 }
 
+/** None completes, because only this version then takes its expiry away. clusters.test.ts has a complete one. */
 async function addCustomTokens(writer: Writer): Promise<void> {
   for (const name of ["live", "deleted", "again"]) {
-    await writer.send("-XPUT", "-dvalue=2", `/v2/keys/custom/${name}/_config/size`);
+    await writer.send("-XPUT", "-dvalue=4", `/v2/keys/custom/${name}/_config/size`);
     await writer.register(`/v2/keys/custom/${name}`, 0);
   }
   for (const name of ["deleted", "again"])
     await writer.send("-XDELETE", `/v2/keys/custom/${name}?recursive=true`);
   await writer.send("-XPUT", "-dvalue=3", "/v2/keys/custom/again/_config/size");
-  await writer.putV3("/custom-v3/_config/size", "1");
+  await writer.putV3("/custom-v3/_config/size", "3");
   await writer.putV3("/custom-v3/members/c0", "m0=http://10.0.2.10:2380");
 }
 

@@ -17,6 +17,12 @@ const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
   // A status says what the service has seen, and where the client records lead. The admin API does not indent it.
   [/,\n {2}"observed": \{\n.*?\n {2}\}|,"observed":\{(?:[^{}]|\{[^{}]*\})*\}/gs, ""],
   [/,\s*"client_endpoints": ?\[(?:\s*"[^"]*",?)*\s*\]/g, ""],
+  [/,"running":\{[^{}]*\}/g, ""],
+  // A waiting custom token now describes its lifetime as every other waiting token does.
+  [
+    /(?<=expire at \S+); new proxies [^"]*? restart without them(?=")/g,
+    " unless the cluster is complete by then; once it is complete, they never expire",
+  ],
   // Client records that can follow their cluster have a shorter TTL.
   [/^(_etcd(?:v3|-client[^.]*)?\._tcp\.\S+) 30 /g, "$1 300 "],
 ];
