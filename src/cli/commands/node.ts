@@ -21,8 +21,8 @@ import { systemResolver, useNameServers } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
 import { readAssets } from "#net/web/assets.ts";
-import { type BootstrapTools, findProxyPeers } from "#node/bootstrap/bootstrap.ts";
-import { type ClusterSource, createSrvLookup, createTokenLookup } from "#node/bootstrap/cluster-source.ts";
+import { type BootstrapTools, findProxyPeers, loadTokenLookup } from "#node/bootstrap/bootstrap.ts";
+import { type ClusterSource, createSrvLookup } from "#node/bootstrap/cluster-source.ts";
 import type { StopReason } from "#node/member/engine.ts";
 import { createEarlyLogger, NodeLog } from "#node/node-log.ts";
 import { startProxy } from "#node/proxy/start.ts";
@@ -216,7 +216,7 @@ async function startAsProxy(
   const source: ClusterSource = {
     findPeers: () => findProxyPeers(config, createProxyTools(log, signal)),
     lookUpSrv: createSrvLookup(config),
-    lookUpToken: given.readReport === undefined ? createTokenLookup(config, signal) : undefined,
+    lookUpToken: given.readReport === undefined ? await loadTokenLookup(config, signal) : undefined,
     ...given,
   };
   const proxy = await startProxy(config, source, log.logger.child({ caller: "node/proxy" }));

@@ -4,6 +4,7 @@ import type { AgentAccess } from "#agent/api/operator-access.ts";
 import { isSameMemberList } from "#agent/membership/verify-member.ts";
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
+import { parseClusterId } from "#discovery-api/client/token-peers.ts";
 import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
@@ -15,7 +16,6 @@ import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import type { ClientTls, TlsFiles } from "#net/pki/tls.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
-import { assessClientRecords, type ClientRecord } from "./assess/client-records.ts";
 import { assessDns, type DnsFacts, getSrvRecords } from "./assess/dns.ts";
 import { assessRunningCluster, isMute } from "./assess/health.ts";
 import { assessListing, type TokenListing } from "./assess/listing.ts";
@@ -28,6 +28,7 @@ import type { DiskFacts } from "./collect/disk.ts";
 import { queryDns } from "./collect/dns.ts";
 import { queryHealth } from "./collect/health.ts";
 import { type PeerAddress, type PeerFacts, queryPeer } from "./collect/peers.ts";
+import { diagnoseClientRecords, type PublishedRecords } from "./diagnose-client-records.ts";
 import { tryJoin } from "./dry-run/bootstrap.ts";
 import { adviseMovingData, error, type Finding, type ReportSection, unchecked } from "./finding.ts";
 import { type AdvertisedMember, getUrlHost, parseListedMembers } from "./hosts.ts";
@@ -51,9 +52,8 @@ export interface DiagnoseOptions {
   readonly openAgents: (key: TokenKey, dataDir: string) => Promise<AgentAccess>;
 }
 
-export interface FoundingPeers {
+export interface FoundingPeers extends PublishedRecords {
   readonly section: ReportSection | undefined;
-  readonly peers: readonly PeerAddress[];
   /** True while some founding members have not registered. */
   readonly isIncomplete: boolean;
   /** True for a signed token, where `quorate join` opens no port until all founders have registered. */
@@ -62,7 +62,6 @@ export interface FoundingPeers {
   readonly listing?: TokenListing | undefined;
   /** The cluster as DNS describes it. */
   readonly records?: readonly SrvMember[];
-  readonly clientRecords?: readonly ClientRecord[] | undefined;
   /** The messages of a signed token, which name the agents. */
   readonly signed?: VerifiedState;
   /** The health of the cluster according to those messages. */
@@ -89,24 +88,23 @@ export function diagnoseToken(
       peers,
       isIncomplete: false,
       records: facts.members,
-      clientRecords: facts.clientRecords,
+      clientRecords: facts.followed?.clientRecords,
+      tokenPeers: facts.followed?.peers,
     };
   }
   if (facts.type === "found") {
     const values = facts.values.slice(0, Number(facts.size));
     const members = values.flatMap(parseListedMembers);
     const isIncomplete = values.length < Number(facts.size);
-    const listing = facts.service?.founders ?? {
+    const listing = facts.service?.listing ?? {
       clusterId: undefined,
       members: members.map(({ name, urls }) => ({ name, peerUrls: urls })),
     };
-    // Most clusters with an open token do not use its records, and cannot change them. So only the scheme is compared,
-    // because a wrong port exposes nothing.
-    const scheme = facts.service?.clientScheme;
     return {
       section,
-      clientRecords: scheme === undefined ? [] : [{ scheme }],
-      peers: listPeerAddresses(members),
+      clientRecords: facts.service?.followed?.clientRecords,
+      tokenPeers: facts.service?.followed?.peers,
+      peers: listPeerAddresses(listing.members.map(({ name, peerUrls }) => ({ name, urls: peerUrls }))),
       isIncomplete,
       listing: isIncomplete ? undefined : listing,
     };
@@ -141,8 +139,15 @@ export async function diagnoseDns(
       .filter(({ target }) => facts.addresses.get(target)?.length !== 0)
       .map(({ target, port }) => ({ name: "", url: `${scheme}://${target}:${port}` })),
   );
-  const { clientRecords } = facts;
-  return { section: assessDns(facts, self), peers, isIncomplete: false, records: peers, clientRecords };
+  const { clientRecords, isToken: isTokenDomain } = facts;
+  return {
+    section: assessDns(facts, self),
+    peers,
+    isIncomplete: false,
+    records: peers,
+    clientRecords,
+    isTokenDomain,
+  };
 }
 
 interface Context {
@@ -161,10 +166,11 @@ interface Context {
 
 /** Examines the peers, and then the health of their cluster. */
 export async function diagnosePeers(
-  { peers: known, isIncomplete, startsLate = false, listing, records, clientRecords = [] }: FoundingPeers,
+  found: FoundingPeers,
   context: Context,
   { timeoutMs }: Pick<DiagnoseOptions, "timeoutMs">,
 ): Promise<readonly ReportSection[]> {
+  const { peers: known, isIncomplete, startsLate = false, listing, records, tokenPeers } = found;
   if (known.length === 0) return [];
   const { tls, clientTls = tls, config, disk, isNew = false, isStopped = false } = context;
   const own = await findOwnUrls(known, config);
@@ -177,7 +183,7 @@ export async function diagnosePeers(
   let peers = await queryAll(known);
   if (isIncomplete && startsLate) peers = peers.filter(({ connection }) => connection.type !== "refused");
   // A running cluster's member list is more current than the list that founded it.
-  const running = findLikeliestCluster(peers, listing);
+  const running = findLikeliestCluster(peers, tokenPeers?.foundersId ?? parseClusterId(listing?.clusterId));
   // --force-new-cluster is meant for a member whose peers are lost, so their absence is not a finding.
   if (config?.forceNewCluster === true && disk?.identity !== undefined && isStopped && running === undefined)
     return [];
@@ -206,7 +212,11 @@ export async function diagnosePeers(
     .filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)))
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const isJudged = context.agents?.isJudged === true;
-  const clients = await queryHealth(endpoints, new ServerProbe(clientTls, timeoutMs));
+  const clientProbe = new ServerProbe(clientTls, timeoutMs);
+  const [clients, recordFindings] = await Promise.all([
+    queryHealth(endpoints, clientProbe),
+    diagnoseClientRecords(found, { running, peers, memberOf: disk?.identity?.clusterId }, clientProbe),
+  ]);
   const health = assessRunningCluster({
     ...clients,
     // The peers' section reports those.
@@ -253,7 +263,7 @@ export async function diagnosePeers(
       ...(records?.length && running !== undefined
         ? await assessSrvMembers(records, members, systemResolver)
         : []),
-      ...assessClientRecords(clientRecords, members),
+      ...recordFindings,
     ],
   };
   return endpoints.length === 0 ? [section] : [section, omitRepeated(health, [section])];
@@ -263,12 +273,9 @@ export async function diagnosePeers(
  * Picks the member list that most peers agree on, preferring the token's cluster. The peers can disagree, because a
  * former member's address may respond with an old list, or for another cluster.
  */
-function findLikeliestCluster(
-  peers: readonly PeerFacts[],
-  listing: TokenListing | undefined,
-): Cluster | undefined {
+function findLikeliestCluster(peers: readonly PeerFacts[], tokenId: bigint | undefined): Cluster | undefined {
   const all = peers.flatMap(({ answer }) => answer ?? []);
-  const own = all.filter(({ clusterId }) => formatId(clusterId) === listing?.clusterId);
+  const own = all.filter(({ clusterId }) => clusterId === tokenId);
   const answers = own.length > 0 ? own : all;
   const countVotes = ({ members }: Cluster): number =>
     answers.filter((each) => isSameMemberList(each.members.map(withHexId), members.map(withHexId))).length;

@@ -13,6 +13,7 @@ import { inspectDisk } from "./collect/disk.ts";
 import { queryHealth } from "./collect/health.ts";
 import { findGrpcFailure, withPort } from "./collect/outside.ts";
 import { queryToken } from "./collect/token.ts";
+import { withPresentPeers } from "./diagnose-client-records.ts";
 import {
   type DiagnoseOptions,
   diagnoseDns,
@@ -109,7 +110,10 @@ export async function diagnose(
   }
   const hasTlsFlags = [options.tls, options.peerTls].some(({ caFile, certFile }) => caFile || certFile);
   for (const domain of subject.domains) {
-    const found = await diagnoseDns({ domain, suffix: "" }, undefined, options);
+    const found = await withPresentPeers(
+      await diagnoseDns({ domain, suffix: "" }, undefined, options),
+      probe,
+    );
     sections.push(
       ...(await follow(hasTlsFlags && !options.insecureDiscovery ? dropPlainPeers(found) : found)),
     );

@@ -3,6 +3,7 @@
  * HTTP proxy.
  */
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { OpenCall } from "#etcd-api/client/check-cluster-id.ts";
 import { GrpcClient } from "#etcd-api/client/grpc-client.ts";
 import { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";
@@ -30,13 +31,21 @@ export class ServerProbe {
     return probeConnection(url, this.tls, this.timeoutMs, greets);
   }
 
+  /** @param verify Runs on the connection before the call. */
   async call<I extends DescMessage, O extends DescMessage>(
     url: string,
     method: RpcMethod<I, O>,
     request: MessageInitShape<I>,
+    verify?: (open: OpenCall) => Promise<void>,
   ): Promise<MessageShape<O> | RpcError> {
     const limits = { attemptsMax: 1, receiveBytesMax: RESPONSE_BYTES_MAX, ignoresHttpProxy: true };
-    const client = new GrpcClient({ endpoints: [url], tls: this.tls, isSecure: false, ...limits });
+    const client = new GrpcClient({
+      endpoints: [url],
+      tls: this.tls,
+      isSecure: false,
+      ...limits,
+      ...(verify && { verify }),
+    });
     try {
       return await client.call(method, request, { timeoutMs: this.timeoutMs });
     } catch (failure) {

@@ -2,19 +2,11 @@
 
 import { TOKEN_STATUS } from "#discovery-api/messages/response-schemas.ts";
 import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
+import type { TokenPeers } from "#etcd-api/peers/choose-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
 import { matchesSchema } from "#lib/schema.ts";
 import { requestStatus, type TokenService, withRateLimitRetry } from "./http/token-service.ts";
-
-export interface TokenPeers {
-  readonly peerUrls: readonly string[];
-  /** Set if somebody follows the cluster for the token. The token then also learns of a restore, so no other ID will do. */
-  readonly clusterId?: bigint | undefined;
-  /** The ID of the cluster if these members have founded it, or were last seen in it. A restore may have changed it since. */
-  readonly foundersId?: bigint | undefined;
-  readonly voters?: number | undefined;
-}
 
 /**
  * Returns undefined if the service is not quorate's, or does not show this token.

@@ -24,8 +24,13 @@ export class WrongClusterError extends RpcError {
  * @throws WrongClusterError, RpcError
  */
 export async function checkClusterId(open: OpenCall, clusterId: bigint): Promise<void> {
-  const seen = (await readHeader(open))?.clusterId ?? 0n;
+  const seen = (await readClusterId(open)) ?? 0n;
   if (seen !== clusterId) throw new WrongClusterError(seen, clusterId);
+}
+
+/** Returns the ID of the server's cluster. @throws RpcError */
+export async function readClusterId(open: OpenCall): Promise<bigint | undefined> {
+  return (await readHeader(open))?.clusterId;
 }
 
 /**

@@ -18,6 +18,16 @@ export type PeerAnswer =
   | { readonly url: string; readonly cluster: Cluster }
   | { readonly url: string; readonly cluster?: undefined; readonly failure: string };
 
+/** What a token says about its cluster. */
+export interface TokenPeers {
+  readonly peerUrls: readonly string[];
+  /** Set if somebody follows the cluster for the token. The token then also learns of a restore, so no other ID will do. */
+  readonly clusterId?: bigint | undefined;
+  /** The ID of the cluster if these members have founded it, or were last seen in it. A restore may have changed it since. */
+  readonly foundersId?: bigint | undefined;
+  readonly voters?: number | undefined;
+}
+
 export interface Survey {
   /** The ID that the proxy remembers. There is none before it has chosen, or in the file of etcd's proxy. */
   readonly clusterId?: bigint | undefined;

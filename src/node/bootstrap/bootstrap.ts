@@ -19,6 +19,7 @@ import type { Member } from "#etcd-api/peers/member.ts";
 import { explainUnstartedFounder } from "#etcd-api/peers/unstarted-founder.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
+import { looksLikeJoinUrl } from "#etcd-core/config/agent-only.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
@@ -28,7 +29,7 @@ import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls, parseStaticCluster } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
-import { createTokenLookup, type FirstPeers, toFirstPeers } from "./cluster-source.ts";
+import { type ClusterSource, type FirstPeers, toFirstPeers } from "./cluster-source.ts";
 import { joinExisting } from "./join-existing.ts";
 import { findSrvMembers } from "./srv-members.ts";
 
@@ -124,10 +125,20 @@ export async function findProxyPeers(config: NodeConfig, tools: BootstrapTools):
   } catch (error) {
     // A DNS token rejects both discovery protocols, and only its status lists the members.
     const listed =
-      hasCode(error, "refused_by_service") && (await createTokenLookup(config, tools.signal)?.());
+      hasCode(error, "refused_by_service") && (await (await loadTokenLookup(config, tools.signal))?.());
     if (!listed) throw error;
     return listed;
   }
+}
+
+/** Returns a function that reads the token's status once and quietly, or undefined without an open token or a DNS token. */
+export async function loadTokenLookup(
+  config: NodeConfig,
+  signal: AbortSignal,
+): Promise<ClusterSource["lookUpToken"]> {
+  if (getDiscoveryToken(config) === "" || looksLikeJoinUrl(config.discovery)) return undefined;
+  const { readTokenPeers } = await import("./read-token-status.ts");
+  return () => readTokenPeers(config, signal);
 }
 
 /** Waits until an open token is complete, and registers the proxy with it. */

@@ -1,9 +1,8 @@
 /** Where a proxy learns of its cluster, apart from its cluster file and the members themselves. */
 
 import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
-import type { TokenPeers } from "#discovery-api/client/token-peers.ts";
+import type { TokenPeers } from "#etcd-api/peers/choose-cluster.ts";
 import { computeClusterId, computeMemberId } from "#etcd-api/proto/member-id.ts";
-import { looksLikeJoinUrl } from "#etcd-core/config/agent-only.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
@@ -46,18 +45,6 @@ export function createSrvLookup(config: NodeConfig): ClusterSource["lookUpSrv"] 
   if (config.discoverySrv === "") return undefined;
   const tools = { names: systemResolver, addresses: systemResolver, logger: silentLogger };
   return async () => [...(await findSrvMembers(config, "proxy", tools)).members.values()].flat();
-}
-
-/** Returns a function that reads the token's status once and quietly, or undefined without an open token or a DNS token. */
-export function createTokenLookup(config: NodeConfig, signal: AbortSignal): ClusterSource["lookUpToken"] {
-  const { discovery, discoveryV3 } = config;
-  if ((discovery === "" && discoveryV3 === undefined) || looksLikeJoinUrl(discovery)) return undefined;
-  return async () => {
-    const { readTokenStatus } = await import("./read-token-status.ts");
-    const { listTokenPeers } = await import("#discovery-api/client/token-peers.ts");
-    const status = await readTokenStatus(config, signal);
-    return status?.observed && listTokenPeers(status, systemResolver);
-  };
 }
 
 export const CHECK_MEMBERS =

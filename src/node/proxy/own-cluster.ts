@@ -137,10 +137,7 @@ export class OwnCluster {
     this.#known = { clusterId: report.clusterId, peerUrls: [...new Set([...known, ...report.peerUrls])] };
   }
 
-  /**
-   * Looks for the members in the token, because all those that the proxy knows may have been replaced. A proxy that has
-   * had a cluster only takes addresses at which that cluster answers, because an open token is not signed.
-   */
+  /** Looks for the members in the token, because all those that the proxy knows may have been replaced. */
   async #followToken(): Promise<void> {
     const { source, peers } = this.#options;
     if (performance.now() < this.#nextTokenReadAt) return;
@@ -148,12 +145,8 @@ export class OwnCluster {
     const found = await source.lookUpToken?.();
     const known = this.#known;
     if (found === undefined || this.#refusal === undefined || this.#isClosed) return;
-    if (known.isFirstStart) this.#known = { ...known, ...found };
-    else if (known.clusterId !== undefined && known.clusterId === found.foundersId) {
-      const { peerUrls } = found;
-      const choice = await peers.survey({ ...known, peerUrls, isFirstStart: true }, {});
-      if (choice.type === "follow" && this.#known === known) this.#known = { ...known, peerUrls };
-    }
+    const updated = await peers.applyToken(known, found);
+    if (this.#known === known) this.#known = updated;
   }
 
   /** Closes all connections if they lead to another cluster than this one. */
@@ -177,7 +170,7 @@ export class OwnCluster {
       logger.info({ from: this.#known.peerUrls, to: peerUrls }, "proxy updated peer URLs");
     // A learner rejects almost every request.
     const voters = listVoters(cluster);
-    this.#known = { ...this.#known, clusterId, peerUrls, voters: voters.length, isFirstStart: false };
+    this.#known = { ...this.#known, clusterId, peerUrls, voters: voters.length, isFirstStart: undefined };
     this.#cluster = cluster;
     this.#refusal = undefined;
     const before = this.endpoints.all;

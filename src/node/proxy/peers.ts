@@ -16,7 +16,7 @@ import { joinHostPort } from "#lib/host-port.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { lastingResolver } from "#lib/resolver.ts";
 import { type MemberRequestOptions, PeerUnreachableError } from "#net/client/http-client.ts";
-import type { ClusterSource } from "../bootstrap/cluster-source.ts";
+import type { ClusterSource, FirstPeers } from "../bootstrap/cluster-source.ts";
 import type { KnownCluster } from "./cluster-file.ts";
 
 /** A name server that does not answer must not keep the proxy from asking its saved peers again. */
@@ -81,6 +81,18 @@ export class Peers {
     );
     await addAddresses(addresses, listed);
     return chooseCluster({ ...facts, saved, listed, addresses });
+  }
+
+  /**
+   * Returns what a proxy without a cluster knows after it has read its token. If it has had a cluster, it only takes
+   * addresses at which that cluster answers, because an open token is not signed.
+   */
+  async applyToken(known: KnownCluster, found: FirstPeers): Promise<KnownCluster> {
+    if (known.isFirstStart) return { ...known, ...found };
+    if (known.clusterId === undefined || known.clusterId !== found.foundersId) return known;
+    const moved = { ...known, peerUrls: found.peerUrls };
+    const choice = await this.survey({ ...moved, isFirstStart: true }, {});
+    return choice.type === "follow" ? moved : known;
   }
 
   /** Stops waiting as soon as a majority agrees, so that a silent member does not delay the proxy. */

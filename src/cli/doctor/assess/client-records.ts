@@ -1,46 +1,107 @@
-/**
- * Compares the client SRV records with the client URLs that the members advertise. Members do not register those URLs,
- * so a token's records only follow from its settings, and the cluster itself works even if they are wrong. Pure.
- */
-import type { Member } from "#etcd-api/peers/member.ts";
+/** Reports client SRV records that lead to another cluster, or to a port at which their member does not serve. Pure. */
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
-import { type Finding, warning } from "../finding.ts";
+import { error, type Finding, unchecked } from "../finding.ts";
 import { classifyReach, getUrlHost } from "../hosts.ts";
 
-export interface ClientRecord {
-  readonly scheme: string;
-  /** Undefined if any port will do. */
-  readonly port?: number;
+/** What doctor has found at the URL that a client record stands for. */
+export interface RecordFacts {
+  readonly url: string;
+  /** The name and the addresses of its host. */
+  readonly hosts: readonly string[];
+  /** Whether a TLS server listens there, but doctor lacks the files to talk to it. */
+  readonly isLocked: boolean;
+  /** Undefined unless etcd has answered. */
+  readonly clusterId?: bigint | undefined;
+  /** The peer URLs of that cluster, if it has listed them. */
+  readonly peerUrls: readonly string[];
 }
 
-/** Reports the members that no record leads to. Hosts are not compared, because the peers' records already cover them. */
+export interface RecordedMember {
+  /** Empty if it has never started. */
+  readonly clientUrls: readonly string[];
+  /** The names and the addresses of its peer hosts. */
+  readonly hosts: readonly string[];
+  readonly isUp: boolean;
+}
+
+/** The cluster that most peers belong to. */
+interface Running {
+  readonly clusterId: bigint;
+  readonly members: readonly RecordedMember[];
+}
+
+export const SYNC_TOKEN = "run `quorate token sync URL --endpoints CLIENT_URL`";
+
+/** @param ownId The cluster that the records should lead to, if it is known. */
 export function* assessClientRecords(
-  records: readonly ClientRecord[],
-  members: readonly Pick<Member, "clientUrls">[],
+  records: readonly RecordFacts[],
+  ownId: bigint | undefined,
+  running: Running | undefined,
 ): Generator<Finding> {
-  const isPublished = (url: string): boolean => {
-    const { scheme, port } = parseUrl(url);
-    return records.some((record) => record.scheme === scheme && (record.port ?? port) === port);
-  };
-  const missed = members
-    .map(listPublishableUrls)
-    .filter((urls) => !urls.some(isPublished))
-    .flat();
-  if (records.length === 0 || missed[0] === undefined) return;
-  const published = new Set(records.map(({ scheme, port }) => (port ? `${scheme} on port ${port}` : scheme)));
-  const { scheme, port } = parseUrl(missed[0]);
-  const mayLeak = scheme === "https" && records.some((record) => record.scheme === "http");
-  yield warning(
+  const strays: string[] = [];
+  for (const record of records) {
+    // A stranger may reject doctor's client certificate, and still name its cluster at the peer port.
+    const isAtRunning = listNeighbours(record, running).some(({ isUp }) => isUp);
+    const clusterId = record.clusterId ?? (isAtRunning ? running?.clusterId : undefined);
+    if (clusterId !== undefined && clusterId !== ownId)
+      strays.push(`${record.url} belongs to cluster ${formatId(clusterId)}`);
+  }
+  if (ownId !== undefined && strays.length > 0)
+    yield error(
+      "client_srv_other_cluster",
+      `the client SRV records send clients of cluster ${formatId(ownId)} to another cluster: ${strays.join(", ")}`,
+      `if the token's service cannot see the cluster, ${SYNC_TOKEN}, after a restore with --switch-cluster; if only the port is wrong, run \`quorate token set URL --client-port PORT\`; in a zone of your own, correct the _etcd-client records`,
+    );
+  if (running?.clusterId === ownId) yield* assessPorts(records, running);
+}
+
+/**
+ * A record that does not answer proves nothing, because its member may be down. Nor does a port that no member
+ * advertises, because NAT may translate it. Only both together do, and only while a member on that host is up.
+ */
+function* assessPorts(records: readonly RecordFacts[], running: Running | undefined): Generator<Finding> {
+  const listAdvertised = (record: RecordFacts): readonly string[] =>
+    listNeighbours(record, running).flatMap(listPublishableUrls);
+  const wrong = records.filter((record) => {
+    const neighbours = listNeighbours(record, running);
+    return (
+      record.clusterId === undefined &&
+      neighbours.some(({ isUp }) => isUp) &&
+      neighbours.every(({ clientUrls }) => clientUrls.length > 0) &&
+      !listAdvertised(record).some((url) => describePort(url) === describePort(record.url))
+    );
+  });
+  const advertised = [...new Set(wrong.flatMap(listAdvertised))];
+  if (advertised[0] === undefined) return;
+  const published = new Set(wrong.map(({ url }) => describePort(url)));
+  const what = `the client SRV records say ${[...published].join(" and ")}, but members advertise ${advertised.join(", ")}`;
+  if (wrong.every(({ isLocked }) => isLocked)) {
+    const fix = "pass --cacert, --cert and --key, so that doctor can see who answers there";
+    yield unchecked("client_srv_differs", what, fix);
+    return;
+  }
+  const { scheme, port } = parseUrl(advertised[0]);
+  const mayLeak = scheme === "https" && wrong.some(({ url }) => url.startsWith("http:"));
+  yield error(
     "client_srv_differs",
-    `the client SRV records say ${[...published].join(" and ")}, but members advertise ${missed.join(", ")}, ` +
-      `so clients that use the records fail${mayLeak ? ", and may send their password unencrypted" : ""}`,
-    `for a DNS token, give all members the same client port and scheme, and run \`quorate token set-members URL NAME=PEER_URL… --client-scheme ${scheme} --client-port ${port}\` with its current list; ` +
-      "an open token's settings cannot be changed, so give its clients --endpoints; in a zone of your own, correct the _etcd-client records",
+    `${what}, so clients that use the records fail${mayLeak ? ", and may send their password unencrypted" : ""}`,
+    `if all members use that port and scheme, run \`quorate token set URL --client-scheme ${scheme} --client-port ${port}\`; ` +
+      `otherwise remove those settings from the token, and ${SYNC_TOKEN}; in a zone of your own, correct the _etcd-client records`,
   );
 }
 
-/** A loopback URL only counts if the member has no other. A member that has never started has none at all. */
-function listPublishableUrls({ clientUrls }: Pick<Member, "clientUrls">): readonly string[] {
+function listNeighbours({ hosts }: RecordFacts, running: Running | undefined): readonly RecordedMember[] {
+  return (running?.members ?? []).filter((member) => member.hosts.some((host) => hosts.includes(host)));
+}
+
+function describePort(url: string): string {
+  const { scheme, port } = parseUrl(url);
+  return `${scheme} on port ${port}`;
+}
+
+/** A loopback URL only counts if the member has no other. */
+function listPublishableUrls({ clientUrls }: RecordedMember): readonly string[] {
   const valid = clientUrls.filter((url) => url.startsWith("http") && getUrlHost(url) !== "");
   const remote = valid.filter((url) => classifyReach(url) !== "local");
   return remote.length > 0 ? remote : valid;

@@ -5,7 +5,6 @@ import { parseUrl } from "#lib/flags/go-url.ts";
 import { plural } from "#lib/plural.ts";
 import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
-import type { ClientRecord } from "./client-records.ts";
 import { describeExpiringNames, describeUnknownDomain, findTokenDomain, SEE_REPAIR } from "./token-names.ts";
 import { adviseOnRebinding, assessZone, describeZone, isWithinDomain, type ObservedZone } from "./zone.ts";
 
@@ -38,7 +37,10 @@ export interface DnsFacts {
   readonly addresses: ReadonlyMap<string, readonly string[]>;
   /** The strings of the domain's TXT records. A discovery service publishes some for every token. */
   readonly texts?: readonly string[];
-  readonly clientRecords?: readonly ClientRecord[];
+  /** The URLs that the client SRV records stand for. */
+  readonly clientRecords?: readonly string[];
+  /** Whether a discovery service publishes the domain for a token. */
+  readonly isToken?: boolean;
 }
 
 export const SCHEMES = ["https", "http"] as const;

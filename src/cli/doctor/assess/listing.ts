@@ -6,6 +6,7 @@ import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
 import { plural } from "#lib/plural.ts";
 import { error, type Finding, warning } from "../finding.ts";
+import { SYNC_TOKEN } from "./client-records.ts";
 
 export interface TokenListing {
   /**
@@ -24,8 +25,9 @@ export interface ListedMember extends Pick<Member, "name" | "peerUrls"> {
 }
 
 export const ADOPT_AGAIN = 'run `quorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints CLIENT_URL`';
+const FOLLOW = `a service that sees the cluster corrects the token within a minute; otherwise ${SYNC_TOKEN}`;
 const ADOPT =
-  "an open token and its DNS records always list the founding members; to get a token that tracks membership changes, run `quorate adopt --endpoints CLIENT_URL`";
+  "this token always lists the founding members; to get a token that tracks membership changes, run `quorate adopt --endpoints CLIENT_URL`";
 
 /** Reports how the token differs from the running cluster. @param answering The peer URLs that respond. */
 export function* assessListing(
@@ -39,14 +41,22 @@ export function* assessListing(
   if (clusterId !== undefined && clusterId !== running) {
     const what = `the token names cluster ${clusterId}, but its addresses answer as cluster ${running}`;
     const move = `if that cluster has replaced the token's, as after a restore, ${ADOPT_AGAIN} with --yes; otherwise start the token's own members`;
-    yield isSigned ? error("token_other_cluster", what, move) : warning("token_other_cluster", what, ADOPT);
+    yield isSigned
+      ? error("token_other_cluster", what, move)
+      : warning(
+          "token_other_cluster",
+          what,
+          `if that is the token's cluster after a restore, ${SYNC_TOKEN} with --switch-cluster; otherwise stop using this token`,
+        );
     return;
   }
   const changes = [...listDifferences(listing, cluster.members, answering)];
   if (changes.length > 0) {
     const what = `the token differs from its cluster: ${changes.join("; ")}`;
     const report = `members that run with the join URL report a change within seconds, or log "cannot report"; to report now, ${ADOPT_AGAIN}`;
-    yield isSigned ? error("token_outdated", what, report) : warning("token_outdated", what, ADOPT);
+    yield isSigned
+      ? error("token_outdated", what, report)
+      : warning("token_outdated", what, clusterId === undefined ? ADOPT : FOLLOW);
   }
   if (isSigned) yield* assessVoters(cluster.members, size);
 }

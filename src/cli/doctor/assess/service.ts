@@ -1,8 +1,18 @@
 /** Reports a discovery service that cannot store registrations, or that has rejected some. Pure. */
 import { excerpt } from "#discovery-api/client/http/excerpt.ts";
 import type { StatusRefusal } from "#discovery-api/messages/token-status.ts";
+import type { TokenPeers } from "#etcd-api/peers/choose-cluster.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import type { TokenListing } from "./listing.ts";
+
+/** What the status of an open token or a DNS token says about its cluster. */
+export interface FollowedFacts {
+  /** Where a new proxy starts. Undefined while the token is incomplete. */
+  readonly peers: TokenPeers | undefined;
+  /** The URLs that its client SRV records stand for. */
+  readonly clientRecords: readonly string[];
+  readonly warnings: readonly string[];
+}
 
 export interface ServiceFacts {
   readonly healthUrl: string;
@@ -12,12 +22,11 @@ export interface ServiceFacts {
   /** Set if the service rejects new tokens, or soon will. */
   readonly fullness?: string | undefined;
   readonly label?: string;
-  /** The scheme of the token's client SRV records, if it has any. */
-  readonly clientScheme?: string | undefined;
+  readonly followed?: FollowedFacts | undefined;
   /** Says until when the token lasts. */
   readonly lifetime?: string | undefined;
-  /** The founders, with the IDs under which they registered. Undefined until all of them have registered. */
-  readonly founders?: TokenListing | undefined;
+  /** The members that were last seen, or else the founders. Undefined until all founders have registered. */
+  readonly listing?: TokenListing | undefined;
   readonly refusals: readonly StatusRefusal[];
   /** The names of the members that registered with another spelling of the token. */
   readonly otherSpelling: readonly string[];
@@ -62,6 +71,20 @@ export function* assessTokenService(
       "correct that member's settings and restart it; `quorate doctor -- etcd …` on its machine checks them",
     );
   }
+}
+
+/**
+ * Doctor has its own finding for an even size. It finds no fault with a single member or a cluster on loopback, which
+ * nobody runs by mistake.
+ */
+const JUDGED_BY_DOCTOR = /^an even size |^a cluster of 1 |the whole cluster is on one machine$/;
+
+/** Repeats a token's warnings. They contain their own advice. */
+export function assessTokenWarnings(followed: FollowedFacts | undefined): readonly Finding[] {
+  const warnings = (followed?.warnings ?? []).filter((text) => !JUDGED_BY_DOCTOR.test(text));
+  return warnings.map((text) =>
+    warning("token_warning", `the token warns that ${text}`, "correct that, unless it is intended"),
+  );
 }
 
 /** @param report `error` if the service or the member is known to need gRPC, and `warning` otherwise. */

@@ -56,7 +56,7 @@ export async function assessSrvMembers(
     warning(
       "srv_outdated",
       `the SRV records differ from the cluster, so no member can join with --discovery-srv: ${differences.join("; ")}`,
-      `${advice} (see \`quorate docs bootstrap/dns-members\`); a restore of the service undoes the edits since its backup, so repeat those; after an edit, resolvers keep the old records until their TTL has passed`,
+      `${advice} (see \`quorate docs bootstrap/dns-members\`); an open token's server records always list its founders, so add members with --initial-cluster; a restore of the service undoes the edits since its backup, so repeat those; after an edit, resolvers keep the old records until their TTL has passed`,
     ),
   ];
 }

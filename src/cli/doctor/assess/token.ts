@@ -11,8 +11,13 @@ import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { assessSize, error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import { type AdvertisedMember, assessReach, parseListedMembers } from "../hosts.ts";
-import type { ClientRecord } from "./client-records.ts";
-import { assessTokenService, describeMissingGrpc, type ServiceFacts } from "./service.ts";
+import {
+  assessTokenService,
+  assessTokenWarnings,
+  describeMissingGrpc,
+  type FollowedFacts,
+  type ServiceFacts,
+} from "./service.ts";
 
 export interface DnsTokenFacts {
   readonly type: "dns";
@@ -26,7 +31,7 @@ export interface DnsTokenFacts {
     /** Whether this machine resolves the host of `url`. */
     readonly isResolvable: boolean;
   }[];
-  readonly clientRecords?: readonly ClientRecord[];
+  readonly followed?: FollowedFacts;
 }
 
 export type TokenFacts =
@@ -139,7 +144,10 @@ const tokenSection = (seen: string, ...findings: Finding[]): ReportSection => ({
 });
 
 /** @param isMembersToken Whether a member's settings name the token, instead of its domain. */
-function assessDnsToken({ domain, members }: DnsTokenFacts, isMembersToken: boolean): ReportSection {
+function assessDnsToken(
+  { domain, members, followed }: DnsTokenFacts,
+  isMembersToken: boolean,
+): ReportSection {
   const names = members.map(({ name }) => name).toSorted();
   const seen = `a permanent DNS token that lists ${plural(names.length, "member")} at ${domain}: ${names.join(", ")}`;
   const registered = members.map(({ name, listedUrl }) => ({
@@ -147,9 +155,14 @@ function assessDnsToken({ domain, members }: DnsTokenFacts, isMembersToken: bool
     urls: [listedUrl],
     role: "voter" as const,
   }));
-  if (!isMembersToken) return { ...tokenSection(seen, ...assessSize(names.length)), registered };
+  const warnings = assessTokenWarnings(followed);
+  if (!isMembersToken) return { ...tokenSection(seen, ...assessSize(names.length), ...warnings), registered };
   const fix = `start every member with --discovery-srv ${domain} instead`;
-  return tokenSection(seen, error("token_needs_srv", "a member cannot register with a DNS token", fix));
+  return tokenSection(
+    seen,
+    error("token_needs_srv", "a member cannot register with a DNS token", fix),
+    ...warnings,
+  );
 }
 
 function explainReadFailure(
@@ -212,9 +225,20 @@ function assessFound(
   const proxies = values.slice(size).flatMap(parseListedMembers);
   const own = assessSelf(members, missing, self, service?.unconfirmed ?? []);
   const becomesProxy = use.fallsBackToProxy === true && own[0]?.code === "token_full";
+  // The founders may have been replaced since.
+  const present =
+    service?.listing?.members
+      .filter(({ isLearner }) => !isLearner)
+      .map(({ name, peerUrls }) => ({ name, urls: peerUrls })) ?? members;
+  const presentNames = present
+    .map(({ name, urls }) => name || urls.join())
+    .toSorted()
+    .join(", ");
+  const voters = missing > 0 ? size : present.length;
   const seen =
     `${Math.min(size, values.length)} of ${plural(size, "member")} registered` +
     (names.length === 0 ? "" : `: ${names.join(", ")}`) +
+    (presentNames === names.join(", ") ? "" : `; last seen with ${presentNames}`) +
     (proxies.length === 0
       ? ""
       : `; ${plural(proxies.length, "proxy", "proxies")}: ${proxies.map(({ name }) => name).join(", ")}`) +
@@ -226,11 +250,12 @@ function assessFound(
     ...(use.grpcFailure === undefined ? [] : [describeMissingGrpc(warning, use.grpcFailure)]),
     ...(service === undefined ? [] : assessTokenService(service, missing > 0)),
     ...assessRegistrations(values.slice(0, size)),
-    ...assessReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
+    ...assessReach(newcomer === undefined ? present : [...members, newcomer], voters, missing > 0),
     ...(newcomer === undefined ? [] : assessSpelling(newcomer, service?.otherSpelling ?? [])),
     ...(becomesProxy ? [] : own),
     ...(missing > 0 ? [describeIncomplete(names, missing, self)] : []),
-    ...assessSize(size),
+    ...assessSize(voters),
+    ...assessTokenWarnings(service?.followed),
   );
   const registered = [...members, ...proxies].map(
     (each, rank) => ({ ...each, role: rank < members.length ? "voter" : "proxy" }) as const,

@@ -33,6 +33,7 @@ export async function queryDns(
     }),
   ]);
   const targets = [https, http].flatMap(getSrvRecords).map(({ target }) => target);
+  const isToken = texts.flat().some((text) => text.startsWith("sealed="));
   const hosts = [...new Set([...targets, ...ownHosts])];
   const addresses = await Promise.all(hosts.map(async (host) => [host, await resolveHost(host)] as const));
   return {
@@ -41,8 +42,12 @@ export async function queryDns(
     zone,
     addresses: new Map(addresses),
     texts: texts.flat(),
-    // A record for any other host may well lead to a load balancer, with a port of its own.
-    clientRecords: clients.flat().filter(({ target }) => targets.includes(target)),
+    isToken,
+    // In other zones, a record for any other host may well lead to a load balancer.
+    clientRecords: clients
+      .flat()
+      .filter(({ target }) => isToken || targets.includes(target))
+      .map(({ scheme, target, port }) => `${scheme}://${target}:${port}`),
   };
 }
 

@@ -9,15 +9,17 @@ import {
   send,
   type TokenService,
 } from "#discovery-api/client/http/token-service.ts";
+import { listTokenPeers } from "#discovery-api/client/token-peers.ts";
 import { REFUSAL_OPEN_MS } from "#discovery-api/messages/protocol.ts";
 import { TOKEN_STATUS } from "#discovery-api/messages/response-schemas.ts";
 import type { StatusRefusal, TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
+import { systemResolver } from "#lib/resolver.ts";
 import { matchesSchema } from "#lib/schema.ts";
 import { UnreachableError } from "#net/client/unreachable-error.ts";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
-import type { ClientRecord } from "../assess/client-records.ts";
-import type { ServiceFacts } from "../assess/service.ts";
+import type { TokenListing } from "../assess/listing.ts";
+import type { FollowedFacts, ServiceFacts } from "../assess/service.ts";
 import type { DnsTokenFacts } from "../assess/token.ts";
 import { resolveHost } from "../dns-query.ts";
 import { getUrlHost } from "../hosts.ts";
@@ -42,9 +44,6 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
     ]);
     const status = matchesSchema(TOKEN_STATUS, parsed) ? parsed : undefined;
     const members = status?.members ?? [];
-    const founders = members
-      .filter(({ role }) => role === "member")
-      .map(({ id, name, peer_urls }) => ({ id, name, peerUrls: peer_urls }));
     let state: ServiceFacts["state"] = "ok";
     if (health.status >= 500) state = "failing";
     else if (parsed !== undefined && health.status !== 200) state = "unknown";
@@ -54,9 +53,9 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
       reason: `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`,
       fullness: health.headers["x-quorate-warning"]?.slice(0, REASON_LENGTH_MAX),
       label: status?.label ?? "",
-      clientScheme: status?.domain === undefined ? undefined : status.client_scheme,
+      followed: status && status.kind !== "signed" ? await toFollowedFacts(status) : undefined,
       lifetime: status?.lifetime.split(";")[0]?.slice(0, REASON_LENGTH_MAX),
-      founders: status?.cluster_id ? { clusterId: status.cluster_id, members: founders } : undefined,
+      listing: status && toListing(status),
       refusals: status === undefined ? [] : listOpenRefusals(status),
       // A member without `from` has not registered.
       otherSpelling: members
@@ -80,26 +79,37 @@ export async function queryDnsToken(token: TokenService): Promise<DnsTokenFacts 
       return { name, url, listedUrl, isResolvable: addresses.length > 0 };
     },
   );
-  const clientRecords = await queryClientRecords(token);
   return {
     type: "dns",
     domain: status.domain ?? "DOMAIN",
     members: await Promise.all(members),
-    clientRecords,
+    followed: await toFollowedFacts(status),
   };
 }
 
-/**
- * Reads the client records from the token's zone file, because this machine's resolver may not know the zone. Any
- * origin will do. The list is empty if the service is too old to print the file.
- */
-async function queryClientRecords(token: TokenService): Promise<readonly ClientRecord[]> {
-  const response = await send(token, { method: "GET", query: { zone: "doctor.invalid" } }).catch(
-    requireExpectedError,
-  );
-  if (response instanceof Error) return [];
-  const records = response.body.matchAll(/^_etcd-client(-ssl)?\._tcp\..* SRV \d+ \d+ (\d+) /gm);
-  return Array.from(records, ([, ssl, port]) => ({ scheme: ssl ? "https" : "http", port: Number(port) }));
+function toListing({ cluster_id: clusterId, members, observed }: TokenStatus): TokenListing | undefined {
+  if (!clusterId) return undefined;
+  const present = observed?.members ?? members.filter(({ role }) => role === "member");
+  return {
+    clusterId,
+    members: present.map(({ id, name, peer_urls, role }) => ({
+      id,
+      name,
+      peerUrls: peer_urls,
+      isLearner: role === "learner",
+    })),
+  };
+}
+
+async function toFollowedFacts(status: TokenStatus): Promise<FollowedFacts> {
+  const { kind, domain, observed, client_endpoints: endpoints = [], warnings } = status;
+  // A DNS token's records may be served from its zone file, even if the service publishes no domain.
+  const hasRecords = observed !== undefined && (kind === "dns" || domain !== undefined);
+  return {
+    peers: observed && (await listTokenPeers(status, systemResolver)),
+    clientRecords: hasRecords ? endpoints.filter((url) => getUrlHost(url) !== "") : [],
+    warnings,
+  };
 }
 
 /**

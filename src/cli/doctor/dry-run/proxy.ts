@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
-import { getDiscoveryToken } from "#node/bootstrap/bootstrap.ts";
+import { getDiscoveryToken, loadTokenLookup } from "#node/bootstrap/bootstrap.ts";
 import { adviseOnRefusal, createSrvLookup, toFirstPeers } from "#node/bootstrap/cluster-source.ts";
 import { ClusterFile, type KnownCluster } from "#node/proxy/cluster-file.ts";
 import { Peers } from "#node/proxy/peers.ts";
@@ -40,7 +40,11 @@ export async function tryProxy(
   });
   let known: KnownCluster;
   try {
-    known = file.read() ?? (found.isIncomplete ? { peerUrls: [] } : listFirstPeers(config, found));
+    known =
+      file.read() ??
+      (found.isIncomplete
+        ? { peerUrls: [] }
+        : { ...(found.tokenPeers ?? listFirstPeers(config, found)), isFirstStart: true });
   } catch (failure) {
     return reportRefusal(
       requireExpectedError(failure).message,
@@ -49,8 +53,16 @@ export async function tryProxy(
   }
   if (known.peerUrls.length === 0) return undefined;
   const lookUpSrv = createSrvLookup(config);
-  const choice = await new Peers({ tls: tls.options, timeoutMs }).survey(known, { lookUpSrv });
-  if (choice.type === "refuse") return reportRefusal(choice.problem, adviseOnRefusal({ lookUpSrv }, file));
+  const peers = new Peers({ tls: tls.options, timeoutMs });
+  let choice = await peers.survey(known, { lookUpSrv });
+  if (choice.type === "refuse" && file.exists && found.tokenPeers !== undefined) {
+    const updated = await peers.applyToken(known, found.tokenPeers);
+    if (updated !== known) choice = await peers.survey(updated, {});
+  }
+  if (choice.type === "refuse") {
+    const lookUpToken = await loadTokenLookup(config, new AbortController().signal);
+    return reportRefusal(choice.problem, adviseOnRefusal({ lookUpSrv, lookUpToken }, file));
+  }
   const { clusterId, members } = choice.cluster;
   return {
     section: { name: "proxy", seen: `forwards to cluster ${formatId(clusterId)}`, findings: [] },

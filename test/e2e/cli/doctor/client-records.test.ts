@@ -12,7 +12,7 @@ const HOST = "10.0.1.10";
 const CLIENT_URL = `https://${HOST}:4001`;
 const LISTED = `m=http://${HOST}:2380`;
 
-/** Creates a token, and boots one member from it. */
+/** Creates a token, and boots one member from it. The member also has a plain port, which it does not advertise. */
 async function startCluster(context: TestContext, query: string, kind: "dns" | "open") {
   const [lab, [, etcd]] = openLab(context, requireBoth(namespaces, etcd35));
   const place = await openNamespace(lab, { addresses: [HOST], nameserver: "127.0.0.1" });
@@ -24,7 +24,7 @@ async function startCluster(context: TestContext, query: string, kind: "dns" | "
   const { cert, key } = await authority.issue("m", [`IP:${HOST}`, `DNS:${domain}`, `DNS:*.${domain}`]);
   const flags = [
     kind === "dns" ? `--discovery-srv=${domain}` : `--discovery=${url}`,
-    `--listen-client-urls=${CLIENT_URL}`,
+    `--listen-client-urls=${CLIENT_URL},http://${HOST}:4002`,
     `--advertise-client-urls=${CLIENT_URL}`,
     `--cert-file=${cert}`,
     `--key-file=${key}`,
@@ -40,7 +40,7 @@ async function startCluster(context: TestContext, query: string, kind: "dns" | "
 test("doctor finds wrong client records by a DNS token's URL and domain, and its advice corrects them", async (context) => {
   const { lab, etcd, place, url, domain, tls, examine } = await startCluster(
     context,
-    `member=${LISTED}`,
+    `follow=false&member=${LISTED}`,
     "dns",
   );
   const wrong = {
@@ -49,22 +49,32 @@ test("doctor finds wrong client records by a DNS token's URL and domain, and its
   expect(await examine(url)).toEqual(wrong);
   expect(await examine(domain)).toEqual(wrong);
 
-  const report = await lab.ok(QUORATE, ["doctor", "--timeout=60s", ...tls, url], { place });
-  const [, advised = ""] = /`quorate token set-members URL NAME=PEER_URL… (.*?)`/.exec(report) ?? [];
-  await lab.ok(QUORATE, ["token", "set-members", url, LISTED, ...advised.split(" ")], { place });
+  const { output: report } = await lab.run(QUORATE, ["doctor", "--timeout=60s", ...tls, url], { place });
+  const [, advised = ""] = /`quorate token set URL (.*?)`/.exec(report) ?? [];
+  await lab.ok(QUORATE, ["token", "set", url, ...advised.split(" ")], { place });
   expect(await examine(url)).toEqual({});
   expect(await examine(domain)).toEqual({});
   const put = [`--discovery-srv=${domain}`, ...tls, ...PATIENT[3], "put", "k", "v"];
   expect(await lab.ok(etcd.etcdctl, put, { place })).toBe("OK");
 });
 
-test("with an open token's URL, doctor reports the wrong scheme", async (context) => {
-  const { url, examine } = await startCluster(context, "size=1", "open");
-  expect(await examine(url)).toEqual({ client_srv_differs: containing("say http, but") });
+test("doctor finds an open token's wrong port by its URL and domain, although the service does not look", async (context) => {
+  const { url, domain, examine } = await startCluster(
+    context,
+    "follow=false&size=1&client-scheme=https",
+    "open",
+  );
+  for (const target of [url, domain])
+    expect(await examine(target)).toEqual({ client_srv_differs: containing("say https on port 2379, but") });
 });
 
-test("an open token's wrong port is only reported for its domain", async (context) => {
-  const { url, domain, examine } = await startCluster(context, "size=1&client-scheme=https", "open");
-  expect(await examine(url)).toEqual({});
-  expect(await examine(domain)).toEqual({ client_srv_differs: containing("say https on port 2379, but") });
+test("ctl does not fall back to a token's plain records if the members advertise https", async (context) => {
+  const query = "size=1&client-scheme=http&client-port=4002";
+  const { lab, place, url, tls } = await startCluster(context, query, "open");
+  const put = (...flags: readonly string[]) =>
+    lab.run(QUORATE, ["ctl", `--discovery=${url}`, "--dial-timeout=30s", ...flags, "put", "k", "v"], {
+      place,
+    });
+  expect(await put()).toMatchObject({ code: 1, output: containing("signed by an unknown CA") });
+  expect(await put(...tls, ...PATIENT[3])).toMatchObject({ code: 0, output: "OK\n" });
 });

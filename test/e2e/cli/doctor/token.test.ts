@@ -30,11 +30,11 @@ import { containing, runDoctor, shiftClock } from "./examine.ts";
 
 const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 const examineToken = async (...args: Parameters<typeof examine>): Promise<readonly Finding[]> =>
-  (await examine(...args)).filter(({ code }) => /^(?:token|founding|secret|join)_/.test(code));
+  (await examine(...args)).filter(({ code }) => /^(?:token|founding|secret|join)_(?!warning)/.test(code));
 
-test("doctor reports that an open token still lists a replaced founder, and sends that founder no password", async (context) => {
+test("doctor reports that an open token that does not follow still lists a replaced founder, and sends that founder no password", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const url = await (await sharedService(lab)).newToken("size=2");
+  const url = await (await sharedService(lab)).newToken("size=2&follow=false");
   const flags = ["--strict-reconfig-check=false", "--election-timeout=1500", "--heartbeat-interval=150"];
   const cluster = await Cluster.found(lab, [etcd, etcd], { bootstrap: ["--discovery", url], flags });
   expect(await examineToken([url])).toEqual([]);
@@ -46,7 +46,7 @@ test("doctor reports that an open token still lists a replaced founder, and send
     {
       code: "token_outdated",
       what: `the token differs from its cluster: ${gone.name} (${gone.id}) is no longer a member; ${added.name} (${added.id}) was added`,
-      fix: containing("`quorate adopt --endpoints"),
+      fix: containing("`quorate token sync URL --endpoints"),
     },
   ]);
 

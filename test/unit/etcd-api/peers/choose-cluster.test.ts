@@ -184,3 +184,17 @@ test.each([
     expected,
   ]);
 });
+
+test("a new proxy does not take another cluster at its token's addresses for a restore", () => {
+  const urls = ["http://a:2380", "http://b:2380"];
+  const members = urls.map((url, at) => ({
+    id: BigInt(at + 1),
+    name: `m${at}`,
+    peerUrls: [url],
+    clientUrls: [url],
+    isLearner: false,
+  }));
+  const survey = { clusterId: 7n, saved: urls.map((url) => ({ url, cluster: { clusterId: 8n, members } })) };
+  expect(chooseCluster(survey).type).toBe("follow");
+  expect(chooseCluster({ ...survey, isFirstStart: true }).type).toBe("refuse");
+});

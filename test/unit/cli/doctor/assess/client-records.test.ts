@@ -1,33 +1,71 @@
 import { expect, test } from "vitest";
-import { assessClientRecords, type ClientRecord } from "#cli/doctor/assess/client-records.ts";
+import {
+  assessClientRecords,
+  type RecordedMember,
+  type RecordFacts,
+} from "#cli/doctor/assess/client-records.ts";
 
-const PLAIN: readonly ClientRecord[] = [{ scheme: "http", port: 2379 }];
+const OWN = 0xan;
 
-const assess = (records: readonly ClientRecord[], ...members: readonly string[][]) => [
-  ...assessClientRecords(
-    records,
-    members.map((clientUrls) => ({ clientUrls })),
-  ),
+const record = (url: string, more: Partial<RecordFacts> = {}): RecordFacts => ({
+  url,
+  hosts: [new URL(url).hostname],
+  isLocked: false,
+  peerUrls: [],
+  ...more,
+});
+const member = (host: string, clientUrls: readonly string[], isUp = true): RecordedMember => ({
+  hosts: [host],
+  clientUrls,
+  isUp,
+});
+const assess = (records: readonly RecordFacts[], ...members: readonly RecordedMember[]) => [
+  ...assessClientRecords(records, OWN, { clusterId: OWN, members }),
 ];
+const PLAIN = record("http://a:2379");
 
 test("a plain URL on loopback does not make plain client records right", () => {
-  const [finding] = assess(PLAIN, ["http://127.0.0.1:2379", "https://10.0.1.10:2379"]);
-  expect(finding?.what).toContain("advertise https://10.0.1.10:2379, so");
+  const [finding] = assess([PLAIN], member("a", ["http://127.0.0.1:2379", "https://a:2379"]));
+  expect(finding?.what).toContain("advertise https://a:2379, so");
   expect(finding?.what).toContain("password unencrypted");
   expect(finding?.fix).toContain("--client-scheme https --client-port 2379");
 });
 
-test("only the members with another port are named", () => {
-  const [finding] = assess(PLAIN, ["http://10.0.1.10:2379"], ["http://10.0.1.11:4001"]);
-  expect(finding?.what).toMatch(/advertise http:\/\/10.0.1.11:4001, so clients that use the records fail$/);
+test("a wrong port is an error, which only names the members with another port", () => {
+  const members = [member("a", ["http://a:2379"]), member("b", ["http://b:4001"])];
+  const [finding] = assess([PLAIN, record("http://b:2379")], ...members);
+  expect(finding).toMatchObject({ code: "client_srv_differs", severity: "error" });
+  expect(finding?.what).toMatch(/advertise http:\/\/b:4001, so clients that use the records fail$/);
+});
+
+test("a port that doctor has no certificate for is not called wrong", () => {
+  const locked = record("https://a:443", { isLocked: true });
+  expect(assess([locked], member("a", ["https://a:2379"]))).toMatchObject([{ severity: "unchecked" }]);
 });
 
 test.for([
-  { when: "one of a member's URLs matches", records: PLAIN, urls: ["https://a:2378", "http://a:2379"] },
-  { when: "a member has not started", records: PLAIN, urls: [] },
-  { when: "a member only has a Unix socket", records: PLAIN, urls: ["unix://a:1"] },
-  { when: "there are no client records", records: [], urls: ["https://a:2379"] },
-  { when: "any port will do", records: [{ scheme: "http" }], urls: ["http://a:4001"] },
-])("the client records are fine if $when", ({ records, urls }) => {
-  expect(assess(records, urls)).toEqual([]);
+  { when: "one of a member's URLs matches", members: [member("a", ["https://a:2378", "http://a:2379"])] },
+  { when: "a member has not started", members: [member("a", []), member("a", ["http://a:4001"])] },
+  { when: "a member only has a Unix socket", members: [member("a", ["unix://a:1"])] },
+  { when: "a member behind NAT is down", members: [member("a", ["http://inner:4001"], false)] },
+  { when: "no member is on that host", members: [member("b", ["http://b:4001"])] },
+])("a record that does not answer has no wrong port if $when", ({ members }) => {
+  expect(assess([PLAIN], ...members)).toEqual([]);
+});
+
+test("a port that no member advertises is right if the cluster answers there", () => {
+  const translated = record("http://a:2379", { clusterId: OWN });
+  expect(assess([translated], member("a", ["http://inner:4001"]))).toEqual([]);
+});
+
+test("a record that leads to another cluster is an error, whichever port has named that cluster", () => {
+  const stray = record("http://a:2379", { clusterId: 0xbn });
+  const stranger = { clusterId: 0xbn, members: [member("a", ["https://a:2379"])] };
+  for (const findings of [assess([stray]), [...assessClientRecords([PLAIN], OWN, stranger)]])
+    expect(findings).toMatchObject([
+      {
+        severity: "error",
+        what: expect.stringMatching(/of cluster a .*a:2379 belongs to cluster b$/) as string,
+      },
+    ]);
 });
