@@ -9,20 +9,14 @@ import { logBug } from "#lib/log/log-bug.ts";
 import type { FollowPolicy } from "../access/follow-policy.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Registry } from "../registry/registry.ts";
-import {
-  isComplete,
-  listRegisteredVoters,
-  type OpenCluster,
-  type Token,
-  type TokenCluster,
-} from "../rules/cluster.ts";
-import { MEMBERS_MAX } from "../rules/follow/choose-view.ts";
+import { isComplete, type OpenCluster, type Token, type TokenCluster } from "../rules/cluster.ts";
 import { STALE_MS } from "../rules/follow/condition.ts";
 import { type Followed, isFollowable, listKnownMembers } from "../rules/follow/known-members.ts";
 import type { LookMemory, Observed } from "../rules/follow/observe.ts";
 import { type ObservedToken, REMEMBERED_MS } from "../service/observed-tokens.ts";
 import type { Discovery } from "../service/service.ts";
 import { FoundedClusters } from "./founded-clusters.ts";
+import { FounderAsker } from "./founder-asker.ts";
 import { lookAtCluster } from "./look-at-cluster.ts";
 import { type Lane, LookSchedule, type Scheduled } from "./look-schedule.ts";
 import { isAllowed, PeerAsker } from "./peer-asker.ts";
@@ -43,16 +37,6 @@ const LOCK_RETRY_MS = 5000;
 /** Beyond this many tokens, the oldest silent ones are only looked at when somebody reads them. */
 const WATCHES_MAX = 120_000;
 const READS_REMEMBERED_MAX = 10_000;
-/** `askFounders` asks for one token at most this often. */
-const FOUNDER_INTERVAL_MS = 500;
-/** It asks for this many tokens in a few seconds, and gives no answers for further ones. */
-const FOUNDER_TOKENS_MAX = 16;
-
-interface FounderRound {
-  /** From `performance.now`. */
-  readonly startsAt: number;
-  readonly answers: Promise<readonly PeerAnswer[]>;
-}
 
 /** A token that is being followed. Its times are from `performance.now`. */
 interface Watch extends Scheduled {
@@ -82,10 +66,7 @@ export class Follower {
   readonly #schedule = new LookSchedule<Watch>(performance.now());
   /** When a read last brought a look, or the peers demanded a certificate. */
   readonly #askedAt = new LRUCache<Token, number>({ max: READS_REMEMBERED_MAX });
-  readonly #founderRounds = new LRUCache<Token, FounderRound>({
-    ttl: 6 * FOUNDER_INTERVAL_MS,
-    max: FOUNDER_TOKENS_MAX,
-  });
+  readonly #founders: FounderAsker;
   readonly #stopping = new AbortController();
   readonly #leading: Promise<void>;
   /** Only runs while there are watches. */
@@ -98,6 +79,7 @@ export class Follower {
     const { tokens, observed } = options.discovery;
     this.#options = options;
     this.#founded = new FoundedClusters(options.registry);
+    this.#founders = new FounderAsker(options.policy, this.#stopping.signal);
     // Every request in flight listens to this signal.
     setMaxListeners(0, this.#stopping.signal);
     tokens.onChange((change) => this.#onChange(change));
@@ -113,27 +95,8 @@ export class Follower {
     return permit !== undefined && addresses.some((url) => isAllowed(permit, url));
   }
 
-  /**
-   * Asks a token's founders for their members. Callers only share a round that has not begun yet, because a founder can
-   * join and lose its data within seconds. Returns no answers if the service may not ask, or is too busy.
-   */
   askFounders(cluster: OpenCluster): Promise<readonly PeerAnswer[]> {
-    const permit = cluster.settings.follow === false ? undefined : this.#options.policy.getPermit(cluster);
-    const rounds = this.#founderRounds;
-    rounds.purgeStale();
-    const last = rounds.get(cluster.token);
-    if (permit === undefined || (last === undefined && rounds.size >= rounds.max)) return Promise.resolve([]);
-    const now = performance.now();
-    if (last !== undefined && last.startsAt > now) return last.answers;
-    const startsAt = last === undefined ? now : Math.max(now, last.startsAt + FOUNDER_INTERVAL_MS);
-    const asker = new PeerAsker(permit, this.#stopping.signal, () => undefined);
-    const urls = listRegisteredVoters(cluster).flatMap(({ peerUrls }) => peerUrls);
-    const answers = sleep(startsAt - now)
-      .then(() => asker.askForMembers(urls.slice(0, MEMBERS_MAX)))
-      .then(() => asker.answers)
-      .catch(() => []);
-    rounds.set(cluster.token, { startsAt, answers });
-    return answers;
+    return this.#founders.ask(cluster);
   }
 
   async close(): Promise<void> {

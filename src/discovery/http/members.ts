@@ -90,7 +90,7 @@ async function applyEdit(
   edit: MemberEdit,
 ): Promise<MemberChange> {
   const caller = await admitOwner(services, c, credentials);
-  const edited = await services.discovery.editMember(c.get("token"), edit, caller);
+  const edited = await services.discovery.edits.editMember(c.get("token"), edit, caller);
   const warnings = listTokenWarnings(services.discovery.rules, edited.cluster);
   return { ...describeChange(services, edited.cluster, edited), warnings };
 }
@@ -98,7 +98,7 @@ async function applyEdit(
 async function replaceList(services: HttpServices, c: HttpContext): Promise<ListChange> {
   const { discovery } = services;
   const caller = await admitOwner(services, c, c.get("credentials"));
-  const replaced = await discovery.replaceMembers(c.get("token"), readCreateRequest(c), caller);
+  const replaced = await discovery.edits.replaceMembers(c.get("token"), readCreateRequest(c), caller);
   const { cluster, members, settings } = replaced;
   return {
     changed: members.length + settings.length > 0,

@@ -1,18 +1,28 @@
-/** The operations that change the settings or the owner key of an open token or a DNS token. */
+/** The operations that change an existing token: its settings, its owner key, or the list of a DNS token. */
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { requireLive } from "../rules/cluster-rules.ts";
+import {
+  type EditedList,
+  editMemberList,
+  type ReplacedList,
+  replaceMemberList,
+  requireEditable,
+} from "../rules/dns-token.ts";
 import { type EditedSettings, editSettings, requireUnsigned, setOwnerKey } from "../rules/edit-token.ts";
-import type { Caller } from "../rules/requests.ts";
+import type { Caller, ListEdit, MemberEdit } from "../rules/requests.ts";
+import type { Rules } from "../rules/rule-inputs.ts";
 import type { TokenSettings } from "../rules/settings.ts";
 import type { EventLog } from "./event-log.ts";
 import type { TokenChanges } from "./token-changes.ts";
 
 export class TokenEdits {
   readonly #changes: TokenChanges;
+  readonly #rules: Rules;
   readonly #events: EventLog;
 
-  constructor(changes: TokenChanges, events: EventLog) {
+  constructor(changes: TokenChanges, rules: Rules, events: EventLog) {
     this.#changes = changes;
+    this.#rules = rules;
     this.#events = events;
   }
 
@@ -35,5 +45,34 @@ export class TokenEdits {
     }));
     this.#events.write("owner key issued", result.state, caller);
     return result.state;
+  }
+
+  /**
+   * Edits the list of a DNS token.
+   * @throws RefusedError like `requireLive`, `requireEditable`, `editMemberList` and `TokenChanges.apply`.
+   */
+  async editMember(token: Token, edit: MemberEdit, caller?: Caller): Promise<EditedList> {
+    const { result } = await this.#changes.apply({ token, caller, refusal: "edit refused" }, (state) => {
+      const edited = editMemberList(this.#rules, requireEditable(requireLive(state, caller)), edit);
+      return { state: edited.cluster, events: 1, quota: "essential", edited };
+    });
+    this.#events.logEdit(result.state, result.edited, caller);
+    return result.edited;
+  }
+
+  /**
+   * Replaces the list of a DNS token.
+   * @throws RefusedError like `requireLive`, `requireEditable`, `replaceMemberList` and `TokenChanges.apply`.
+   */
+  async replaceMembers(token: Token, edit: ListEdit, caller?: Caller): Promise<ReplacedList> {
+    const { result } = await this.#changes.apply({ token, caller, refusal: "edit refused" }, (state) => {
+      const replaced = replaceMemberList(this.#rules, requireEditable(requireLive(state, caller)), edit);
+      return { state: replaced.cluster, events: 1, quota: "essential", replaced };
+    });
+    const { cluster, members, settings } = result.replaced;
+    for (const edited of members) this.#events.logEdit(cluster, edited, caller);
+    for (const { name, to } of settings)
+      this.#events.write("setting changed", cluster, caller, { setting: name, value: to });
+    return result.replaced;
   }
 }

@@ -165,7 +165,7 @@ const LIFECYCLE: readonly Step[] = [
   { title: "GET after the new registration", path: READ },
   {
     title: "an unsupported method",
-    method: "PATCH",
+    method: "PROPFIND",
     path: "",
     decided: {
       why: "JSON on every error",

@@ -179,7 +179,7 @@ class RandomClients {
       { clientScheme: undefined, srvName: "blue" },
       { srvName: undefined },
     ]);
-    await discovery.replaceMembers(this.#dnsToken, {
+    await discovery.edits.replaceMembers(this.#dnsToken, {
       size: 2,
       members: listMembers(first, first + 1),
       settings,
@@ -205,7 +205,7 @@ class RandomClients {
       this.#dnsToken = (await discovery.create(wanted)).token;
       this.#tokens.push(this.#dnsToken);
     }
-    this.edits.add((await discovery.editMember(this.#dnsToken, edit)).change);
+    this.edits.add((await discovery.edits.editMember(this.#dnsToken, edit)).change);
   }
 }
 
@@ -249,13 +249,13 @@ test("a change of client-scheme reaches a secondary by IXFR, and the same list a
   const { token } = await discovery.create(list);
   const secondary = new StrictSecondary();
   await serve(secondary);
-  await discovery.replaceMembers(token, { ...list, settings: { clientScheme: "https" } });
+  await discovery.edits.replaceMembers(token, { ...list, settings: { clientScheme: "https" } });
   expect(await serve(secondary)).toBe("ixfr");
   expect(secondary.records.join()).toContain("_etcd-client-ssl._tcp");
   expect(secondary.records.join()).not.toContain("_etcd-client._tcp");
 
   const serial = discovery.tokens.index;
-  await discovery.replaceMembers(token, {
+  await discovery.edits.replaceMembers(token, {
     size: 2,
     members: listMembers(2, 1),
     settings: { clientScheme: "https" },

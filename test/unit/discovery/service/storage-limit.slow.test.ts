@@ -227,7 +227,7 @@ const ATTACKS: Readonly<Record<string, Attack>> = {
     const listed =
       (await listClusters(discovery)).find(({ kind }) => kind === "dns") ??
       (await create(discovery, from, 9));
-    await discovery.editMember(listed.token, { name: "m0", peerUrl: getLongUrl(100 + n) }, caller);
+    await discovery.edits.editMember(listed.token, { name: "m0", peerUrl: getLongUrl(100 + n) }, caller);
   },
   "custom tokens and deletions": async (discovery) => {
     const long = "é".repeat(500) as Token;
