@@ -61,8 +61,10 @@ test.concurrent.for(STORE_TYPES)(
     // A complete token has no date, whichever version has completed it.
     expect(await service.status(completing)).not.toHaveProperty("expires_at");
     expect(await service.status(await findPath(service, "complete"))).not.toHaveProperty("expires_at");
-    await context.expect.poll(() => service.status(old.url + custom)).not.toHaveProperty("expires_at");
     expect(await service.status(old.url + custom)).toMatchObject({ state: "complete", members: founders });
+    // The previous release gave a complete custom token a date, which goes when a starting proxy reads the size.
+    await service.curl("--fail", `${custom}/_config/size`);
+    await context.expect.poll(() => service.status(old.url + custom)).not.toHaveProperty("expires_at");
 
     const moved = await service.curl("-XPUT", `-durl=http://${SPARE}:2380`, `${url}/members/infra2`);
     expect(JSON.parse(moved)).toMatchObject({ change: "moved", published_url: peerUrl });
