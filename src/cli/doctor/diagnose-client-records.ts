@@ -6,6 +6,7 @@ import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
 import { assessClientRecords, SYNC_TOKEN } from "./assess/client-records.ts";
 import { locateMember, queryClientRecord } from "./collect/client-records.ts";
 import type { PeerAddress, PeerFacts } from "./collect/peers.ts";
+import { resolveHost } from "./dns-query.ts";
 import { error, type Finding } from "./finding.ts";
 import { getUrlHost } from "./hosts.ts";
 
@@ -68,7 +69,12 @@ export async function withPresentPeers<T extends PublishedRecords>(found: T, pro
   const hosts = new Set(clientRecords.map(getUrlHost));
   const kept = servers.filter(({ url }) => hosts.has(getUrlHost(url)));
   if (!isTokenDomain || hosts.size === 0) return found;
-  const added = clientRecords.filter((url) => !kept.some((peer) => getUrlHost(peer.url) === getUrlHost(url)));
+  const others = clientRecords.filter(
+    (url) => !kept.some((peer) => getUrlHost(peer.url) === getUrlHost(url)),
+  );
+  // The DNS section reports targets without an address.
+  const addresses = await Promise.all(others.map((url) => resolveHost(getUrlHost(url))));
+  const added = others.filter((_url, at) => addresses[at]?.length !== 0);
   const records = await Promise.all(added.map((url) => queryClientRecord(url, probe)));
   const listed = records.flatMap(({ peerUrls }) => peerUrls);
   // If no new member lists its peers, they most likely use the founders' scheme and port.
