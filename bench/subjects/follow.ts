@@ -7,6 +7,7 @@ import { findFreePort, readCpuSeconds } from "../processes.ts";
 import type { Report, Row } from "../report.ts";
 import { createResolver } from "../resolver.ts";
 import { printProgress, type Run } from "../run.ts";
+import { THIS_CHECKOUT } from "../servers/checkout.ts";
 import { type FakeCluster, FakeMembers, MISBEHAVIOURS } from "../servers/fake-members.ts";
 import { readResidentMebibytes } from "../servers/nodes.ts";
 import { type Quorate, startQuorate } from "../servers/quorate.ts";
@@ -24,7 +25,8 @@ const WAIT_MS_MAX = 180_000;
 type Published = FakeCluster & { readonly domain: string };
 
 export async function measureFollowing(run: Run): Promise<Report> {
-  const service = await startQuorate(run, "follow");
+  // Otherwise, its caches would grow with the machine's memory.
+  const service = await startQuorate(run, "follow", undefined, THIS_CHECKOUT, { "--memory-limit": "512" });
   const port = await findFreePort();
   const fakes = new FakeMembers(port);
   try {
@@ -88,7 +90,6 @@ async function measure(service: Quorate, live: readonly Published[], load: strin
   const readIndex = async (): Promise<number> =>
     (await client.send("GET", live[0]?.discoveryUrl ?? "")).index;
 
-  printProgress(`  following: ${load}`);
   await timeRecords(live);
   // New tokens get most looks in their first minute.
   await delay(REST_MS);
@@ -107,7 +108,7 @@ async function measure(service: Quorate, live: readonly Published[], load: strin
   for (const { misbehaviours } of halted) misbehaviours.clear();
   const changeWrites = (await readIndex()) - indexAfter;
   client.close();
-  return {
+  const row = {
     load,
     "new list in DNS, s": movedSeconds,
     "silent member out, s": haltedSeconds,
@@ -116,6 +117,8 @@ async function measure(service: Quorate, live: readonly Published[], load: strin
     [`writes for ${2 * CHANGED_CLUSTERS} changes`]: String(changeWrites),
     "peak memory, MiB": Math.max(...service.pids.map((pid) => readResidentMebibytes(pid, "VmHWM"))),
   };
+  printProgress(`  following: ${JSON.stringify(row)}`);
+  return row;
 }
 
 function toNextPort(url: string): string {
