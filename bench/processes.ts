@@ -168,6 +168,11 @@ export function readCpuSeconds(pids: readonly number[]): number {
   return ticks.reduce((sum, value) => sum + value, 0) / TICKS_PER_SECOND;
 }
 
+/** Returns how much a process has sent to storage so far (proc(5)). */
+export function readWrittenBytes(pid: number): number {
+  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
+}
+
 /** Below the ephemeral ports, so that no outgoing connection takes one between its choice and its use. */
 const PORTS = { first: 20_000, count: 2000 };
 let portsTried = 0;

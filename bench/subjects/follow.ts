@@ -2,8 +2,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { KeepAliveClient, runInParallel } from "../keep-alive-client.ts";
-import { findFreePort, readCpuSeconds } from "../processes.ts";
+import { type KeepAliveClient, runInParallel } from "../keep-alive-client.ts";
+import { findFreePort, readCpuSeconds, readWrittenBytes } from "../processes.ts";
 import type { Report, Row } from "../report.ts";
 import { createResolver } from "../resolver.ts";
 import { printProgress, type Run } from "../run.ts";
@@ -86,17 +86,16 @@ async function measure(service: Quorate, live: readonly Published[], load: strin
     }
     return (performance.now() - start) / 1000;
   };
-  const client = new KeepAliveClient();
-  const readIndex = async (): Promise<number> =>
-    (await client.send("GET", live[0]?.discoveryUrl ?? "")).index;
+  const readWritten = (): number => service.pids.reduce((sum, pid) => sum + readWrittenBytes(pid) / 1024, 0);
 
   await timeRecords(live);
   // New tokens get most looks in their first minute.
   await delay(REST_MS);
-  const [indexBefore, cpuBefore] = [await readIndex(), readCpuSeconds(service.pids)];
+  const writtenBefore = readWritten();
+  const cpuBefore = readCpuSeconds(service.pids);
   await delay(REST_MS);
   const cpuSeconds = readCpuSeconds(service.pids) - cpuBefore;
-  const indexAfter = await readIndex();
+  const writtenAfter = readWritten();
 
   const step = live.length / CHANGED_CLUSTERS;
   const moved = live.filter((_, at) => at % step === 0);
@@ -106,15 +105,14 @@ async function measure(service: Quorate, live: readonly Published[], load: strin
   for (const { misbehaviours } of halted) misbehaviours.set(0, MISBEHAVIOURS.hang);
   const [movedSeconds, haltedSeconds] = await Promise.all([timeRecords(moved), timeRecords(halted)]);
   for (const { misbehaviours } of halted) misbehaviours.clear();
-  const changeWrites = (await readIndex()) - indexAfter;
-  client.close();
   const row = {
     load,
     "new list in DNS, s": movedSeconds,
     "silent member out, s": haltedSeconds,
     "% of a core": (cpuSeconds / (REST_MS / 1000)) * 100,
-    "writes at rest": String(indexAfter - indexBefore),
-    [`writes for ${2 * CHANGED_CLUSTERS} changes`]: String(changeWrites),
+    // The service stores the time twice a minute.
+    "KiB written at rest": writtenAfter - writtenBefore,
+    "KiB written for the changes": readWritten() - writtenAfter,
     "peak memory, MiB": Math.max(...service.pids.map((pid) => readResidentMebibytes(pid, "VmHWM"))),
   };
   printProgress(`  following: ${JSON.stringify(row)}`);
