@@ -39,7 +39,7 @@ export const SETTING_FLAGS = {
 
 /** A signed token has no such setting, because its cluster reports its client URLs. */
 export const CLIENT_SCHEME_FLAG = text(
-  "http or https, for the client SRV records; defaults to the scheme of the peer URLs",
+  "http or https, for the client SRV records; by default they follow the members",
   "",
   "SCHEME",
 );

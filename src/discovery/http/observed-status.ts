@@ -36,10 +36,10 @@ export function buildObservedStatus(services: HttpServices, cluster: Followed): 
 function explainUnobserved({ follower }: HttpServices, cluster: Followed): string {
   if (cluster.observation?.isSynced) return `the last sync was hours ago; ${SYNC_ADVICE}, from a timer`;
   if (cluster.settings.follow === false)
-    return `this token has follow=false; turn that back on with \`quorate token set --follow\`, or ${SYNC_ADVICE}`;
+    return `this token has follow=false; turn that back on with \`quorate token set URL --follow\`, or ${SYNC_ADVICE}`;
   if (follower === undefined)
     return `this service does not look at clusters; to follow this one, ${SYNC_ADVICE}`;
   if (!follower.mayLookAt(cluster))
     return `this service may not look at this cluster's network; ask its operator to set --follow, or ${SYNC_ADVICE}`;
-  return `the service has not seen this cluster; if it runs with mutual peer TLS or behind a firewall, ${SYNC_ADVICE}`;
+  return `the service has not seen this cluster; if it runs with mutual peer TLS, behind a firewall or at other addresses, ${SYNC_ADVICE}`;
 }

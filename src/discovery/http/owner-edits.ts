@@ -4,6 +4,7 @@ import type { SettingsChange } from "#discovery-api/messages/token-status.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { requireUnsigned } from "../rules/edit-token.ts";
+import { findForgettingWarnings } from "../rules/follow/follow-warnings.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import type { HttpContext, HttpServices } from "./context.ts";
 import {
@@ -32,7 +33,9 @@ export async function setSettings(services: HttpServices, c: HttpContext): Promi
     throw new ParameterError("client-port", "the request changes nothing", `send ${CHANGEABLE.join(" or ")}`);
   const named = toSettings(parseParameters(SETTINGS_PARAMETERS, given), given);
   const { state, changes } = await discovery.edits.setSettings(cluster.token, named, caller);
-  const result: SettingsChange = { settings: changes, warnings: listTokenWarnings(discovery.rules, state) };
+  const { rules } = discovery;
+  const warnings = [...findForgettingWarnings(rules, cluster, state), ...listTokenWarnings(rules, state)];
+  const result: SettingsChange = { settings: changes, warnings };
   return respondToEdit(c, result);
 }
 

@@ -293,8 +293,12 @@ function toUsageError(problem: FlagProblem): UsageError {
 export function checkNoArguments([extra]: readonly string[]): void {
   if (extra !== undefined)
     throw new UsageError(`unexpected argument ${JSON.stringify(extra)}`, {
-      advice: hasJoinSecret(extra)
-        ? "put the join URL in QUORATE_JOIN_URL"
-        : "flags begin with --, and a value with spaces needs quotes",
+      advice: adviseOnArgument(extra),
     });
+}
+
+function adviseOnArgument(extra: string): string {
+  if (hasJoinSecret(extra)) return "put the join URL in QUORATE_JOIN_URL";
+  if (extra === "true" || extra === "false") return `join it to its flag, as in --FLAG=${extra}`;
+  return "flags begin with --, and a value with spaces needs quotes";
 }

@@ -167,7 +167,7 @@ function checkOutcome(
       "other_cluster",
       `the service still sees ${own} itself, so the token stays with it`,
       {
-        advice: "stop that cluster and wait for a minute, or first run `quorate token set --follow=false`",
+        advice: "stop that cluster if it still runs, and repeat this command after half a minute",
       },
     );
   if (outcome === "other-cluster")
@@ -185,7 +185,8 @@ function checkOutcome(
       "other_cluster",
       `${describeViews(views)}, which lacks most members of this DNS token`,
       {
-        advice: "if that is your cluster, first correct the list with `quorate token set-members`",
+        advice:
+          "if that is your cluster, first correct the list with `quorate token set-members URL NAME=PEER_URL...`, and skip the etcdctl steps that it prints",
       },
     );
   throw createSilenceError("no majority of the cluster answers", failures);

@@ -3,15 +3,17 @@ import { plural } from "#lib/plural.ts";
 import { truncate } from "#lib/truncate.ts";
 import { listClientTargets } from "../client-targets.ts";
 import { toPublishedCluster } from "../dns-records.ts";
-import { parseEndpoints } from "../endpoint.ts";
+import { formatEndpoint, parseEndpoints } from "../endpoint.ts";
 import type { Rules } from "../rule-inputs.ts";
 import { listOwnClients } from "./client-entries.ts";
 import { getObservedCondition } from "./condition.ts";
 import { type Followed, type KnownMember, listKnownMembers } from "./known-members.ts";
 
-export const SYNC_ADVICE = "run `quorate token sync` on a machine that reaches its client ports";
-const SWITCH_ADVICE = "run `quorate token sync --switch-cluster --endpoints CLIENT_URL`";
-const SET_PORT = "`quorate token set --client-port PORT`";
+export const SYNC_ADVICE =
+  "run `quorate token sync URL` with the token's owner key, on a machine that reaches its client ports";
+const SWITCH_ADVICE =
+  "run `quorate token sync URL --switch-cluster --endpoints CLIENT_URL` with the token's owner key";
+const SET_PORT = "`quorate token set URL --client-port PORT`";
 /** The warnings also go into a header. */
 const QUOTED_LENGTH_MAX = 300;
 
@@ -20,6 +22,21 @@ export function findFollowWarnings(rules: Rules, cluster: Followed): string[] {
     ...findGuessWarnings(rules, cluster),
     ...findStateWarnings(cluster),
     ...findMemberWarnings(cluster),
+  ];
+}
+
+/** Turning `follow` off discards the observation. That is its purpose, but it can move clients to members that are long gone. */
+export function findForgettingWarnings({ clientPort }: Rules, before: Followed, after: Followed): string[] {
+  if (before.observation === undefined || after.observation !== undefined) return [];
+  const describe = (cluster: Followed): string => {
+    const endpoints = listClientTargets(toPublishedCluster(cluster), clientPort).flatMap(
+      (it) => it.endpoints,
+    );
+    return truncate(endpoints.map(formatEndpoint).join(", "), QUOTED_LENGTH_MAX) || "no member";
+  };
+  if (describe(before) === describe(after)) return [];
+  return [
+    `the service has forgotten what it saw, so the client records now lead to ${describe(after)} instead of ${describe(before)}; to undo that, run \`quorate token set URL --follow\`, and if the token's own members are gone, also \`quorate token sync URL --endpoints CLIENT_URL\` with its owner key`,
   ];
 }
 
@@ -52,7 +69,7 @@ function findStateWarnings({ observation }: Followed): string[] {
     }[state],
     unlistedCount === undefined
       ? []
-      : `the cluster has ${plural(unlistedCount, "member")} that this token does not list, so DNS does not publish them; add them with \`quorate token set-member\``,
+      : `the cluster has ${plural(unlistedCount, "member")} that this token does not list, so DNS does not publish them; add them with \`quorate token set-member URL NAME=PEER_URL\``,
   ].flat();
 }
 
@@ -83,7 +100,7 @@ function findMemberWarnings(cluster: Followed): string[] {
       : `the client URLs of ${quoteNames(elsewhere)} are not on their peer hosts (${quoteUrls(elsewhere)}), so the client records cannot follow their ports; check that the records work, or set the port with ${SET_PORT}`,
     contradicting.length === 0
       ? []
-      : `the token's client-port or client-scheme decides the client records, but differs from the client URLs of ${quoteNames(contradicting)} (${quoteUrls(contradicting)}); unless that is intended, remove both with \`quorate token set --client-port=0 --client-scheme=\``,
+      : `the token's client-port or client-scheme decides the client records, but differs from the client URLs of ${quoteNames(contradicting)} (${quoteUrls(contradicting)}); unless that is intended, remove both with \`quorate token set URL --client-port=0 --client-scheme=\``,
   ].flat();
 }
 

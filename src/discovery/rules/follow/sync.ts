@@ -166,7 +166,7 @@ function checkKeepsTls({ clientPort }: Rules, before: Followed, after: Followed)
     `a sync never turns https into http, but clients would be sent to ${formatEndpoint(plain)}`,
     {
       advice:
-        "if the members serve their clients without TLS, run `quorate token set --client-scheme http` first",
+        "if the members serve their clients without TLS, run `quorate token set URL --client-scheme http` first",
     },
   );
 }

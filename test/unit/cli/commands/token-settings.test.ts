@@ -18,7 +18,7 @@ const MEMBER = "--member=a=http://10.0.0.1:2380";
 /** Runs the `quorate token set` that a text advises, as it is written there. */
 function followAdvice(text: string | undefined, url: string) {
   const words = /`quorate (token set [^`]*)`/.exec(text ?? "")?.[1]?.replace("PORT", "4001");
-  return runHere([...(words?.split(" ") ?? []), url]);
+  return runHere(words?.replace("URL", url).split(" ") ?? []);
 }
 
 test("token set gives a token its missing client record, as the warning advises", async () => {
@@ -43,7 +43,9 @@ test("the settings win over what the service sees, until they are removed as the
   expect((await followAdvice(stderr, url)).code).toBe(0);
   expect((await readStatus(url)).client_endpoints).toEqual(["http://127.0.0.1:4001"]);
 
-  await runHere(["token", "set", url, "--follow=false"]);
+  expect((await runHere(["token", "set", url, "--follow=false"])).stderr).toContain(
+    "the client records now lead to no member instead of http://127.0.0.1:4001",
+  );
   const { observed, client_endpoints } = await readStatus(url);
   expect([observed?.state, client_endpoints]).toEqual(["unobserved", []]);
   await followAdvice(observed?.problem, url);
@@ -63,6 +65,7 @@ test("bad settings and signed tokens get a clear error", async () => {
   const { url } = await admin.create({ size: 3 });
   expect((await runHere(["token", "set", url])).code).toBe(2);
   expect((await runHere(["token", "set", url, "--client-scheme=ftp"])).stderr).toContain("http or https");
+  expect((await runHere(["token", "set", url, "--follow", "false"])).stderr).toContain("--FLAG=false");
   for (const query of ["", "srv-name=a", "domain=a.example.com"])
     expect((await fetch(`${url}?${query}`, { method: "PATCH" })).status).toBe(400);
   const signed = await admin.create({ size: 3, signed: true });

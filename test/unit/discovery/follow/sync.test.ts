@@ -125,7 +125,7 @@ test("a sync turns http into https, but https into http only after token set", a
   const secure = [1, 2, 3].map((n) => member(n, { client_urls: [toClientUrl(n, "https")] }));
   await sync([view(id, FOUNDERS)]);
   expect((await sync([view(id, [...secure.slice(0, 1), M2, M3])])).outcome).toBe("seen");
-  await expect(sync([view(id, FOUNDERS)])).rejects.toThrow("token set --client-scheme http");
+  await expect(sync([view(id, FOUNDERS)])).rejects.toThrow("token set URL --client-scheme http");
   await sync([view(id, secure)]);
   await expect(sync([view("c2", [member(4)])], { switch_to: "c2" })).rejects.toThrow("never turns https");
   await owner.setSettings(url, { clientScheme: "http" });
