@@ -14,6 +14,7 @@ const MEANINGS = {
   QUORATE_DOMAIN: "a token's own domain",
   QUORATE_JSON: "print JSON",
   QUORATE_LABEL: "a token's label",
+  QUORATE_OWNER_KEY_FILE: "a new file for a token's owner key",
   QUORATE_SECRET_FILE: "a file with a secret, which is a join URL except for the registry's backups",
   QUORATE_SIZE: "the number of members",
 };

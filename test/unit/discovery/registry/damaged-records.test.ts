@@ -29,6 +29,7 @@ async function start(store: RawStore, options: Partial<DiscoveryOptions> = {}): 
     registry,
     now: () => NOW,
     tokenTtlMs: HOUR_MS,
+    clusterTtlMs: HOUR_MS,
     gcIntervalMs: 0,
     gcBatchSize: 1,
     ...options,

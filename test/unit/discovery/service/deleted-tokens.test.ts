@@ -1,5 +1,5 @@
 /** The operator brings back a token that was deleted by its URL. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { DeletedTokens } from "#discovery/service/deleted-tokens.ts";
@@ -114,7 +114,11 @@ test("a public service keeps no copy, and nor does a signed token's tombstone", 
 });
 
 test("a registry that runs short drops the older copies first, and keeps their tombstones", async () => {
-  const { clock, discovery, complete, find, remove, restore } = await open({ storageBytesMax: 256 * 1024 });
+  const { clock, discovery, registry, complete, find, remove, restore } = await open({
+    storageBytesMax: 256 * 1024,
+  });
+  // A store measures its size now and then, so the warning would come at a different token in each run.
+  vi.spyOn(registry.usage, "space", "get").mockReturnValue({ capacity: 2 ** 30, used: 2 ** 20 });
   const [old, recent] = [await complete(), await complete()];
   await remove(old);
   for (let n = 0; n < 5; n++) await remove(await complete());
