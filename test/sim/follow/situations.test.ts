@@ -143,18 +143,18 @@ describe.for(["open", "dns"] as const)("%s token", (kind) => {
   });
 
   test.for([
-    ["a learner", { isLearner: true }],
-    ["a member that has not started", { name: "", clientUrls: [] }],
-  ] as const)("%s is left out until it is a started voter", async ([, changes]) => {
+    ["a learner", { isLearner: true }, "healthy"],
+    ["a member that has not started", { name: "", clientUrls: [] }, "degraded"],
+  ] as const)("%s is left out until it is a started voter", async ([, changes, state]) => {
     const token = await bootSeen({ kind });
     token.lan.remove(3);
     token.lan.add(token.founders, 3, changes);
     await token.pass(60);
-    expect(token.shown).toMatchObject({ clients: at(2379, 1, 2), state: "healthy" });
+    expect(token.shown).toMatchObject({ clients: at(2379, 1, 2), state });
     token.lan.update(3, { name: "m3", isLearner: false, ...advertise("http://HOST:2379")(3) });
     token.lan.start(3);
     await token.pass(10);
-    expect(token.clients).toEqual(FOUNDERS);
+    expect(token.shown).toMatchObject({ clients: FOUNDERS, state: "healthy" });
   });
 
   test("a stopped member leaves after 30 s, and is back with the next look", async () => {

@@ -38,11 +38,11 @@ export function formatTokenList(tokens: readonly TokenSummary[], now: number): s
   ]);
 }
 
-/** Counts the members that answer if the cluster is observed, and otherwise those that have registered. */
+/** Counts the members that have registered until the token is complete, and then those that answer, if that is known. */
 function formatMemberCount({ kind, registered, size, proxy_count: proxies, running }: TokenSummary): string {
-  const isSeen = kind !== "signed" && running?.seen_at !== undefined;
-  const count = isSeen || kind === "dns" ? running?.answering : Math.min(registered, size);
-  const members = `${count === undefined ? "" : `${count}/`}${isSeen ? running.size : size}`;
+  const isFollowed = kind !== "signed" && running !== undefined;
+  const count = isFollowed ? running.answering : Math.min(registered, size);
+  const members = `${count === undefined ? "" : `${count}/`}${isFollowed ? running.size : size}`;
   return proxies > 0 ? `${members}, ${plural(proxies, "proxy", "proxies")}` : members;
 }
 

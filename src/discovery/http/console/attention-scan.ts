@@ -24,7 +24,7 @@ export const SCAN_LIMITS = {
  */
 const REST_FACTOR = 4;
 /** Lower ranks are listed first. Tests leave many silent clusters behind, which must not bury the others. */
-const RANKS = { fault: 0, incomplete: 1, silent: 2, unused: undefined } as const;
+const RANKS = { fault: 0, incomplete: 1, silent: 2, unused: undefined, stray: undefined } as const;
 
 type Scanned = Pick<Discovery, "tokens" | "observed" | "systemNow">;
 

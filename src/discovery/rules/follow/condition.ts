@@ -28,6 +28,10 @@ export function getObservedState(cluster: Followed, now: number): ObservedState 
   if (observation?.seenAt === undefined || observation.state === "locked") return "unobserved";
   if (observation.state === "silent") return "silent";
   if (now - observation.seenAt > STALE_MS) return "unobserved";
-  const conditions = listKnownMembers(cluster).map((member) => getObservedCondition(observation, member));
-  return conditions.includes("down") || conditions.includes("stranger") ? "degraded" : "healthy";
+  const isFaulty = (member: KnownMember): boolean => {
+    const condition = getObservedCondition(observation, member);
+    // A voter counts towards the majority before it starts, so the cluster already tolerates one failure less.
+    return condition === "down" || condition === "stranger" || (condition === "unstarted" && member.isVoter);
+  };
+  return listKnownMembers(cluster).some(isFaulty) ? "degraded" : "healthy";
 }

@@ -206,6 +206,43 @@ test("the console and the metrics agree on what needs attention, and a cluster t
   expect(await listFaults()).toEqual(['lost_majority"} 1']);
 });
 
+test.for(["open", "dns"] as const)(
+  "a voter that has never started counts as down: %s token",
+  async (kind) => {
+    const { found, clock, listInConsole, listFaults } = await open();
+    const cluster = await found("a", kind);
+    const withThird = (more: Partial<Member>) => ({
+      members: [createMember(1), createMember(2), createMember(3, { clientUrls: [], ...more })],
+    });
+    const list = async () => formatTokenList([await cluster.details()], clock.now);
+    await cluster.see([1, 2], withThird({}));
+    expect(await list()).toMatch(/degraded +2\/3 .* m3 has never started$/);
+    expect(formatTokenDetails(await cluster.details())).toMatch(/Problem: +m3 has never started; start/);
+    expect([await listInConsole("attention"), await listFaults()]).toEqual([["a"], ['member_down"} 1']]);
+
+    // After `etcdctl member add`, a member has no name until it starts.
+    await cluster.see([1, 2], withThird({ name: "" }));
+    expect(await list()).toMatch(/ http:\/\/10\.0\.0\.3:2380 has never started$/);
+    await cluster.see([1], withThird({ name: "" }));
+    expect(await list()).toMatch(/no majority answers: m2 is down, and \S+ has never started$/);
+    await cluster.see([1, 2], withThird({ name: "", isLearner: true }));
+    expect(await list()).toMatch(/healthy +2\/2 .* -$/);
+  },
+);
+
+test("a cluster that was never seen has no count of answers, and a stranger comes before a rejection", async () => {
+  const { found, put, clock, read } = await open();
+  const cluster = await found("a");
+  const list = async () => formatTokenList([await cluster.details()], clock.now);
+  await cluster.see([], { strangers: [3] });
+  expect(await list()).toMatch(/unobserved +3 .* another cluster answers at the address of m3$/);
+  expect(await read("/admin/")).toContain("another cluster answers at the address of m3");
+  await put(`${cluster.path}/1`, "m9=http://10.0.0.9:2380");
+  await expect.poll(async () => (await cluster.details()).refusals).toHaveLength(1);
+  expect(await list()).toMatch(/ another cluster answers at the address of m3$/);
+  expect(await read("/admin/list?filter=attention")).toContain("address of m3");
+});
+
 test("a purge by silence only takes the clusters that were seen to be silent for that long", async () => {
   const { run, found, ask, clock, follower } = await open();
   await (await found("never-seen")).see([]);

@@ -25,7 +25,7 @@ test("the status and the token list count the proxies, and report no problem", a
   expect(await (await app.request(`${path}?status`)).json()).toMatchObject({ proxy_count: 2, warnings: [] });
   const { clusters } = await discovery.tokens.list({ limit: 1 });
   const tokens = clusters.map((cluster) => summarizeToken(cluster, clock.now));
-  expect(formatTokenList(tokens, clock.now)).toMatch(/unobserved +3\/3, 2 proxies .* -$/);
+  expect(formatTokenList(tokens, clock.now)).toMatch(/unobserved +3, 2 proxies .* -$/);
 });
 
 test("the counter of proxies starts at zero, so that a rate shows the first one", async () => {
