@@ -196,7 +196,7 @@ export function duration(help: string, fallback: string, minMs: number, maxMs: n
       (sum, [, amount, unit]) => sum + Number(amount) * (DURATION_UNITS_MS[unit ?? ""] ?? 0),
       0,
     );
-    if (whole !== given || given === "") throw new Error("expected a duration such as 90s, 5m or 168h");
+    if (whole !== given || given === "") throw new Error("expected a duration such as 90s, 5m, 12h or 7d");
     if (total < minMs || total > maxMs) {
       throw new Error(`expected a duration from ${formatDuration(minMs)} to ${formatDuration(maxMs)}`);
     }
