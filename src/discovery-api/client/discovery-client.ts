@@ -74,7 +74,7 @@ import {
   toServiceError,
   withRateLimitRetry,
 } from "./http/token-service.ts";
-import { extractToken, parseTokenUrl, toEditPath } from "./http/token-url.ts";
+import { extractToken, isTokenHash, parseTokenUrl, toEditPath } from "./http/token-url.ts";
 import { formatMemberValue, readMemberValue } from "./registration/initial-cluster.ts";
 import { assertOpenToken, formatJoinUrl, isJoinUrl, readJoinUrl, toPageUrl } from "./signed/join-url.ts";
 import {
@@ -261,12 +261,22 @@ export class DiscoveryClient {
   }
 
   /**
-   * Deletes a token and its DNS names. With a join URL, it needs no key. With any other name, it needs an admin key,
-   * and returns the token's last state.
+   * Deletes a token and its DNS names. With a join URL, it needs no key. With any other name, it needs the token's
+   * owner key or an admin key. Only an admin key gets the token's last state.
    */
   async delete(name: string, options: CallOptions = {}): Promise<TokenDetails | undefined> {
-    if (!isJoinUrl(name)) return this.#requestToken(name, { method: "DELETE" }, options);
-    await deleteSignedToken(this.#openSigned(name, options));
+    if (isJoinUrl(name)) {
+      await deleteSignedToken(this.#openSigned(name, options));
+      return undefined;
+    }
+    const response = await this.#sendToToken(name, { method: "DELETE" }, options);
+    if (this.#service.key === undefined || !NOT_ADMIN_STATUSES.includes(response.status))
+      return this.#parseDetails(response);
+    // An owner key looks like an admin key, so only the service can tell them apart.
+    const path = toEditPath(await this.#resolve(name, options));
+    const service = { ...this.#service, signal: options.signal };
+    const deletion = await send(service, { method: "DELETE", path, redirect: "manual" });
+    if (deletion.status !== 200) throw toServiceError(deletion);
     return undefined;
   }
 
@@ -430,7 +440,10 @@ export class DiscoveryClient {
   }
 
   async #requestToken(name: string, request: ServiceRequest, options: CallOptions): Promise<TokenDetails> {
-    const response = await this.#sendToToken(name, request, options);
+    return this.#parseDetails(await this.#sendToToken(name, request, options));
+  }
+
+  #parseDetails(response: HttpResponse): TokenDetails {
     const code = response.status === 404 ? "token_unknown" : undefined;
     return parseAdminResponse(this.#server, response, TOKEN_DETAILS, code);
   }
@@ -477,7 +490,7 @@ export class DiscoveryClient {
       throw new UsageError("this looks like the secret of a join URL, so it was not sent", {
         advice: "give the whole join URL, or the token's hash",
       });
-    if (!/^[0-9a-f]{12}$/.test(name)) return token;
+    if (!isTokenHash(name)) return token;
     const [found] = await this.#list({ hash: name }, 1, options);
     if (found !== undefined) return found.token;
     throw new RefusedError("token_unknown", `no token has the hash ${name}`, {
@@ -486,6 +499,8 @@ export class DiscoveryClient {
   }
 }
 
+/** The key is no admin key, the admin API is disabled, or this client has sent it too many other keys. */
+const NOT_ADMIN_STATUSES = [401, 403, 429];
 const KEY_IGNORED = "the service ignored the idempotency key, so each request creates another token";
 
 async function fetchTokenStatus(service: TokenService): Promise<TokenStatus> {

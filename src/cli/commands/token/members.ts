@@ -7,6 +7,7 @@ import {
   SETTING_FLAGS,
 } from "#cli/support/service-flags.ts";
 import type { MemberList } from "#discovery-api/client/client-types.ts";
+import { isTokenHash } from "#discovery-api/client/http/token-url.ts";
 import type { ListChange, MemberChange } from "#discovery-api/messages/token-status.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
@@ -117,6 +118,10 @@ without you, by repeating that request. See \`quorate docs bootstrap/dns-as-code
   argumentWords: [],
   argumentsMax: Number.POSITIVE_INFINITY,
   async run(values, [token = "", ...members], { given }) {
+    if (isTokenHash(token))
+      throw new UsageError("a hash only finds a token that still exists", {
+        advice: "give its discovery URL, or the token itself",
+      });
     const isWhole = members.length === 0 && !Object.keys(LIST_FLAGS).some((flag) => given.has(flag));
     const list = isWhole ? undefined : readMemberList(token, members, values, given);
     const restored = await createAdminClient(values, given).restore(token, list);

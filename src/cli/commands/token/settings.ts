@@ -72,8 +72,8 @@ new key again.
     const { ownerKeyFile, replace } = values;
     if (existsSync(ownerKeyFile)) rejectOwnerKeyFile(ownerKeyFile);
     const key = await createAdminClient(values, given).issueOwnerKey(token, { replace });
-    if (ownerKeyFile !== "") return saveOwnerKey(key, ownerKeyFile);
-    process.stdout.write(`${key}\n`);
+    if (ownerKeyFile !== "" && saveOwnerKey(key, ownerKeyFile) !== 0) return 1;
+    process.stdout.write(`${ownerKeyFile === "" ? key : `Owner key saved in ${ownerKeyFile}`}\n`);
     syncOutput();
     return 0;
   },

@@ -62,8 +62,8 @@ so never select tokens by age alone.
 answers any more. It never selects a cluster that the service cannot look at, unless a sync has
 found it silent.
 
-A purge leaves no tombstone, so a running cluster creates its signed token again with its next
-report.
+A purge cannot be undone, because it keeps no copy for \`quorate token restore\`. It leaves no
+tombstone either, so a running cluster creates its signed token again with its next report.
 `,
   examples: [
     "quorate token purge --label ci --older-than 1d --access-key-file admin.key",
@@ -114,7 +114,10 @@ report.
     ]);
     const heads = ["NETWORK", "TOKENS", "TOMBSTONES", "PROTECTED", "STORAGE"];
     const amount = `${plural(total.tokens, "token")} and ${plural(total.tombstones, "tombstone")} (${formatBinarySize(total.bytes)})`;
-    const summary = yes ? `Deleted ${amount}` : `This would delete ${amount}. To do so, add --yes`;
+    const listFlag = silentFor === undefined ? "" : " --state silent";
+    const summary = yes
+      ? `Deleted ${amount}`
+      : `This would delete ${amount}. A purge cannot be undone, because it keeps no copy.\nCheck the tokens first with \`quorate token list${listFlag}\`. To delete them, add --yes`;
     print(
       values,
       counts,

@@ -4,10 +4,11 @@ import { defineCommand, printNote } from "#cli/support/command.ts";
 import { defineCommandGroup } from "#cli/support/command-group.ts";
 import type { Manual } from "#cli/support/manual.ts";
 import { JOIN_URL_FLAGS } from "#cli/support/open-signed-token.ts";
-import { createServiceClient, findReadableService } from "#cli/support/service-flags.ts";
+import { createServiceClient, findReadableService, type ServiceValues } from "#cli/support/service-flags.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
-import { extractToken } from "#discovery-api/client/http/token-url.ts";
+import type { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
+import { buildTokenUrl, extractToken } from "#discovery-api/client/http/token-url.ts";
 import { findJoinUrl, type JoinUrlFlags } from "#discovery-api/client/signed/find-join-url.ts";
 import { isJoinUrl, isSigned, requireJoinUrl, toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import type { TokenSummary } from "#discovery-api/messages/admin-api.ts";
@@ -27,7 +28,7 @@ const HELP = `quorate token: list, show, edit, extend and delete discovery token
 Usage: quorate token COMMAND [FLAGS]
 
 These commands need an admin key, except that a join URL is enough for \`delete\`, a token's URL is
-enough for \`zone\`, and a token's owner can edit and sync it. On the server, run them
+enough for \`zone\`, and a token's owner can edit, sync and delete it. On the server, run them
 with sudo, and they find the installed service and its admin key. From another machine, set --server,
 and set --access-key-file to a file with one of the service's admin keys.
 
@@ -105,6 +106,8 @@ Without an argument, the command looks for a join URL in the usual places, such 
 Because that may belong to a different cluster than you think, it only prints which token it would
 delete, unless you add --yes.
 
+With a token or its URL, --access-key-file may hold the token's owner key instead of an admin key.
+
 A permanent token, which has a member list or a domain, also needs --yes, because a cluster that
 booted with --discovery-srv stops working without its DNS names.
 `,
@@ -133,7 +136,8 @@ booted with --discovery-srv stops working without its DNS names.
     // If the user gave only the page's URL, the error should ask for the join URL, and not for an admin key.
     if (needsSecret) requireJoinUrl(name);
     const client = needsSecret ? createServiceClient(values) : createAdminClient(values, given);
-    if (!values.yes) rejectPermanent(await (needsSecret ? client.status(page) : client.show(page)));
+    if (!values.yes)
+      rejectPermanent(await (needsSecret ? client.status(page) : readStatus(client, page, values)));
     const details = await client.delete(needsSecret ? name : page);
     print(
       values,
@@ -143,6 +147,22 @@ booted with --discovery-srv stops working without its DNS names.
     return 0;
   },
 });
+
+/** The admin API shows nothing to an owner key, but anybody who knows the token can read its status. */
+async function readStatus(
+  client: DiscoveryClient,
+  name: string,
+  values: ServiceValues,
+): Promise<TokenStatus> {
+  try {
+    return await client.show(name);
+  } catch (error) {
+    if (values.accessKeyFile === "") throw error;
+    return client.status(buildTokenUrl(values.server, extractToken(name)).href).catch(() => {
+      throw error;
+    });
+  }
+}
 
 function rejectPermanent({ permanent, domain }: TokenStatus): void {
   if (!permanent) return;

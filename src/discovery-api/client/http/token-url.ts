@@ -47,6 +47,11 @@ export function toEditPath(token: string, below?: string): string {
   return `${folder}${encodeURIComponent(token)}${below === undefined ? "" : `/${below}`}`;
 }
 
+/** Whether a name is the hash that the lists and the log show in place of a token. */
+export function isTokenHash(name: string): boolean {
+  return /^[0-9a-f]{12}$/.test(name);
+}
+
 /** The inverse of `buildTokenUrl`. Text that is not a URL is returned unchanged. */
 export function extractToken(text: string): string {
   if (!/^https?:\/\//.test(text) || !ZonedUrl.canParse(text)) return text;

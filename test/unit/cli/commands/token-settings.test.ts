@@ -119,7 +119,10 @@ test("token issue-key gives an existing token a key, and only replaces one with 
   await expect(new DiscoveryClient(server, { key: old }).issueOwnerKey(url)).rejects.toThrow("admin key");
   expect(await issue()).toMatchObject({ code: 1, stderr: expect.stringContaining("--replace") });
   const file = join(createTemporaryFolder(), "owner.key");
-  expect((await issue("--replace", `--owner-key-file=${file}`)).code).toBe(0);
+  expect(await issue("--replace", `--owner-key-file=${file}`)).toMatchObject({
+    code: 0,
+    stdout: `Owner key saved in ${file}\n`,
+  });
   expect(statSync(file).mode & 0o777).toBe(0o600);
   await edit(readFileSync(file, "utf8").trim());
   await expect(edit(old)).rejects.toThrow("not valid");

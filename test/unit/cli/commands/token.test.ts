@@ -5,6 +5,8 @@ import { getRequestListener } from "@hono/node-server";
 import { expect, onTestFinished, test } from "vitest";
 import { formatTokenList } from "#cli/commands/token/text.ts";
 import { requireOpen } from "#discovery/rules/cluster-rules.ts";
+import type { CreatedToken } from "#discovery-api/client/client-types.ts";
+import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import type { TokenSummary } from "#discovery-api/messages/admin-api.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { serveHttp } from "#test/unit/cli/support/command.ts";
@@ -12,16 +14,21 @@ import { runHere } from "#test/unit/cli/support/run-here.ts";
 import { openHarness } from "#test/unit/discovery/http/harness.ts";
 import { startService, writeSecretFile } from "#test/unit/discovery/support/start-service.ts";
 
-async function openService() {
-  const adminKeyFile = join(createTemporaryFolder(), "key");
-  writeFileSync(adminKeyFile, `ops ${"k".repeat(32)}`);
-  const harness = await openHarness({ access: { adminKeyFile }, allowedDomains: ["example.com"] });
+async function serveHarness(options: Parameters<typeof openHarness>[0]) {
+  const harness = await openHarness(options);
   const listener = getRequestListener(harness.app.fetch, { overrideGlobalObjects: false });
   const service = await serveHttp((request, response) => void listener(request, response));
   onTestFinished(service.close);
+  return { ...harness, url: service.url };
+}
+
+async function openService() {
+  const adminKeyFile = join(createTemporaryFolder(), "key");
+  writeFileSync(adminKeyFile, `ops ${"k".repeat(32)}`);
+  const service = await serveHarness({ access: { adminKeyFile }, allowedDomains: ["example.com"] });
   const runToken = (...args: string[]) =>
     runHere(["token", ...args, "--server", service.url, "--access-key-file", adminKeyFile]);
-  return { ...harness, runToken };
+  return { ...service, runToken };
 }
 
 const formatRowWithProblem = (problem: string): string => {
@@ -139,7 +146,9 @@ test("token purge --silent-for selects a cluster that has been silent that long,
   const preview = async (duration: string) =>
     (await runToken("purge", `--silent-for=${duration}`, "--include-protected")).stdout;
   expect(await preview("2h")).toBe("No token matches\n");
-  expect(await preview("1h")).toContain("This would delete 1 token and");
+  expect(await preview("1h")).toMatch(
+    /This would delete 1 token and .*cannot be undone.*\n.*`quorate token list --state silent`/,
+  );
 });
 
 test("token purge keeps a token that was created with a key, unless --include-protected is set", async () => {
@@ -200,6 +209,43 @@ test.for(["an admin key", "a join URL"])(
     expect(await admin.list()).toEqual([]);
   },
 );
+
+test.for([true, false])("token delete takes the token's owner key (admin API: %s)", async (hasAdminApi) => {
+  const access = {
+    requireOwnerKey: true,
+    ...(hasAdminApi && { adminKeyFile: writeSecretFile(`ops ${"k".repeat(32)}`) }),
+  };
+  const { url: server } = await serveHarness({ access });
+  const client = new DiscoveryClient(server);
+  const remove = ({ url, ownerKey = "" }: CreatedToken, ...flags: string[]) =>
+    runHere([
+      "token",
+      "delete",
+      new URL(url).pathname.slice(1),
+      `--server=${server}`,
+      `--access-key-file=${writeSecretFile(ownerKey)}`,
+      ...flags,
+    ]);
+  const permanent = await client.create({ size: 1, members: ["a=http://10.0.0.1:2380"] });
+  expect((await remove(permanent)).stderr).toContain("is permanent, and was not deleted");
+  expect(await remove({ ...permanent, ownerKey: "0".repeat(48) }, "--yes")).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("needs the owner key"),
+  });
+  expect((await remove(permanent, "--yes")).stdout).toBe("Token deleted\n");
+  // The admin API counts an owner key as a wrong key, and limits those.
+  for (const _ of [1, 2, 3]) {
+    const token = await client.create({ size: 1 });
+    expect((await remove(token)).stdout).toBe("Token deleted\n");
+    await expect(client.status(`${server}${new URL(token.url).pathname}`)).rejects.toThrow("deleted");
+  }
+});
+
+test("token restore asks for the URL instead of a hash, and says first that a purged token has no copy", async () => {
+  const { runToken } = await openService();
+  expect((await runToken("restore", "0123456789ab")).stderr).toContain("give its discovery URL");
+  expect((await runToken("restore", "5".repeat(32))).stderr).toMatch(/status 400\W+the service has no copy/);
+});
 
 test("new and set-members can be repeated, zone prints the records, and restore undoes a deletion", async () => {
   const { adminFlags } = await startService(["--require-owner-key"]);
