@@ -1,6 +1,7 @@
 /**
  * Frees storage before tokens expire: by eviction when the registry is nearly full, and in bulk at an operator's request
- * (../rules/purge.ts). A private service evicts nothing, and only drops the contents of its tombstones. All of these work a page at a time, so that requests are not delayed.
+ * (../rules/purge.ts). A private service evicts nothing, and only drops the contents of its tombstones.
+ * All of these work a page at a time, so that requests are not delayed.
  */
 
 import type { Logger } from "pino";

@@ -207,8 +207,10 @@ function describeViews(views: Asked["views"]): string {
 function listChanges(before: TokenStatus, after: TokenStatus): string[] {
   const listMembers = ({ observed }: TokenStatus): Map<string, string> =>
     new Map(observed?.members.map(({ name, peer_urls, condition }) => [name || peer_urls.join(), condition]));
-  const [oldMembers, members] = [listMembers(before), listMembers(after)];
-  const [oldUrls, urls] = [before.client_endpoints ?? [], after.client_endpoints ?? []];
+  const oldMembers = listMembers(before);
+  const members = listMembers(after);
+  const oldUrls = before.client_endpoints ?? [];
+  const urls = after.client_endpoints ?? [];
   return [
     ...(before.cluster_id === after.cluster_id
       ? []

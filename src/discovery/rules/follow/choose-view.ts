@@ -48,12 +48,12 @@ export function findCandidate(
   for (const [clusterId, answers] of byId) {
     if (clusterId === ownId) continue;
     const alike = answers.filter((answer) => mayBeRestored(cluster, known, answer));
-    if (!isMajorityOf(known, alike)) continue;
+    if (!hasMajority(known, alike)) continue;
     const named = alike.filter((answer) => hasSameName(cluster, known, answer));
     return {
       clusterId,
       isNew: true,
-      hasSameNames: cluster.kind === "dns" || isMajorityOf(known, named),
+      hasSameNames: cluster.kind === "dns" || hasMajority(known, named),
       answers,
     };
   }
@@ -95,7 +95,7 @@ function hasSameName(
   return known.some(({ name, addresses }) => addresses.includes(url) && name === theirs?.name);
 }
 
-function isMajorityOf(known: readonly KnownMember[], answers: readonly RunningPeer[]): boolean {
+function hasMajority(known: readonly KnownMember[], answers: readonly RunningPeer[]): boolean {
   const voters = known.filter(({ isVoter }) => isVoter);
   return isMajority(countAnswering(voters, answers), voters.length);
 }
