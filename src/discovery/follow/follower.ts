@@ -205,7 +205,9 @@ export class Follower {
   #tick(): void {
     const now = performance.now();
     if (now - this.#sweptAt >= MINUTE_MS) this.#sweep(now);
-    for (const watch of this.#schedule.takeDue(now)) void this.#run(watch, now);
+    // Looks are timed by their tick. Otherwise the third could be a moment short of 20 s after the first, and a member stay for a fourth.
+    const systemNow = this.#options.discovery.systemNow();
+    for (const watch of this.#schedule.takeDue(now)) void this.#run(watch, now, systemNow);
     if (this.#watches.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
@@ -225,12 +227,12 @@ export class Follower {
   }
 
   /** Never rejects. */
-  async #run(watch: Watch, startedAt: number): Promise<void> {
+  async #run(watch: Watch, startedAt: number, systemNow: number): Promise<void> {
     const { lane } = watch;
     watch.isBusy = true;
     let next: Step | undefined = { lane, pauseMs: LIVE_INTERVAL_MS };
     try {
-      const result = await this.#look(watch, lane);
+      const result = await this.#look(watch, lane, systemNow);
       next = result && this.#chooseStep(watch, result, startedAt);
       // A lane's budget limits the looks in vain, so a thousand clusters that boot or come back need not queue for it.
       if (result === undefined || (result.outcome === "seen" && next?.lane !== lane))
@@ -246,7 +248,7 @@ export class Follower {
   }
 
   /** Returns undefined if the token is gone, or if the service may not look at it. */
-  async #look(watch: Watch, lane: Lane): Promise<Observed | undefined> {
+  async #look(watch: Watch, lane: Lane, systemNow: number): Promise<Observed | undefined> {
     const { discovery, policy } = this.#options;
     const countRequests = (change: number): void => this.#schedule.countRequests(lane, change);
     // The requests only start once the token has been read, so keep room for those of an ordinary cluster.
@@ -261,11 +263,7 @@ export class Follower {
       areVersionsDue ||
       watch.memory?.silentSince.has(url) === true ||
       cluster.observation?.reached.includes(url) !== true;
-    const look = await lookAtCluster(
-      cluster,
-      { asker, founded: this.#founded, needsVersion },
-      discovery.systemNow(),
-    );
+    const look = await lookAtCluster(cluster, { asker, founded: this.#founded, needsVersion }, systemNow);
     if (look === undefined || this.#stopping.signal.aborted) return undefined;
     const result = await discovery.following.recordLook(cluster, look, watch.memory);
     if (areVersionsDue && result.outcome === "seen") watch.versionsAt = performance.now();

@@ -3,7 +3,9 @@
  * look it checks that the server records and their host names are as they were, and that nobody has left without evidence.
  */
 import { listKnownMembers } from "#discovery/rules/follow/known-members.ts";
+import type { Observation } from "#discovery/rules/follow/observation.ts";
 import { SILENCE_MS } from "#discovery/rules/follow/observe.ts";
+import { hasStartedOver, listVoters } from "#etcd-api/peers/choose-cluster.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { getNodeAddress, NOW } from "#test/unit/discovery/support/make.ts";
@@ -51,15 +53,18 @@ function check(isTrue: boolean, checker: string, message: string): void {
 
 /** A cluster that has moved away while the service could not see it needs `token sync`. So does a superseded token. */
 function canBeFound({ token, own }: FollowWorld): boolean {
-  const known = listKnownMembers(token.cluster).filter(({ isVoter }) => isVoter);
-  const staying = known.filter(({ addresses }) =>
-    own.members.some(({ peerUrls, isLearner }) => !isLearner && addresses.includes(peerUrls[0] ?? "")),
-  );
-  const isSameCluster =
-    token.cluster.kind === "open" && token.cluster.observation?.clusterId === formatId(own.clusterId);
-  return isSameCluster
-    ? staying.length > 0
-    : token.state !== "superseded" && isMajority(staying.length, known.length);
+  const known = listKnownMembers(token.cluster);
+  const voters = known.filter(({ isVoter }) => isVoter);
+  // A lone founder that has lost two voters at once looks as if it had been reinstalled.
+  if (token.state === "superseded" || hasStartedOver(own, voters.length)) return false;
+  const urls = listVoters(own).flatMap(({ peerUrls }) => peerUrls);
+  const countStaying = (members: typeof known) =>
+    members.filter(({ addresses }) => urls.includes(addresses.join())).length;
+  const hasMajority = (members: typeof known) => isMajority(countStaying(members), members.length);
+  if (token.cluster.kind === "dns") return hasMajority(voters) && hasMajority(known);
+  return token.cluster.observation?.clusterId === formatId(own.clusterId)
+    ? countStaying(voters) > 0
+    : hasMajority(voters);
 }
 
 class Checks {
@@ -76,7 +81,7 @@ class Checks {
   async passOneLook(): Promise<void> {
     const { token, trace, states } = this.#world;
     const before = this.#listPublished();
-    const idBefore = token.cluster.observation?.clusterId;
+    const earlier = token.cluster.observation;
     await token.pass(10);
     const after = this.#listPublished();
     const { observation } = token.cluster;
@@ -93,8 +98,9 @@ class Checks {
       "servers-stay",
       "a server record or its host name has changed",
     );
-    for (const n of MACHINES) this.#checkMachine(n, before.includes(n), after.includes(n));
-    if (idBefore !== undefined && observation?.clusterId !== idBefore) states.add("restores followed");
+    for (const n of MACHINES) this.#checkMachine(n, before.includes(n), after.includes(n), earlier);
+    if (earlier?.clusterId !== undefined && observation?.clusterId !== earlier.clusterId)
+      states.add("restores followed");
     if (token.state === "silent" || token.state === "superseded") states.add(`looks while ${token.state}`);
   }
 
@@ -128,18 +134,28 @@ class Checks {
     );
   }
 
-  #checkMachine(n: number, wasPublished: boolean, isPublished: boolean): void {
+  #checkMachine(
+    n: number,
+    wasPublished: boolean,
+    isPublished: boolean,
+    earlier: Observation | undefined,
+  ): void {
     const { token, states, everOwn, ownIds, strangerIds } = this.#world;
     const url = token.lan.getPeerUrl(n);
     const answer = token.answers.find((it) => it.url === url)?.cluster;
     const followedId = token.cluster.observation?.clusterId;
     const isForeign = answer !== undefined && formatId(answer.clusterId) !== followedId;
+    // A DNS token only knows its cluster at the addresses of its last list. Without any, it believes whoever answers.
+    const canCompare =
+      token.cluster.kind === "open" ||
+      (ownIds.has(earlier?.clusterId ?? "") &&
+        earlier?.members.some(({ peerUrls }) => peerUrls.includes(url)));
     check(!isPublished || everOwn.has(n), "only-members", `machine ${n} has never been a member`);
     check(
       !isPublished ||
         !strangerIds.has(answer?.clusterId ?? 0n) ||
         token.state === "superseded" ||
-        followedId === undefined,
+        !canCompare,
       "no-stranger",
       `clients are sent to the stranger on machine ${n}`,
     );

@@ -70,7 +70,7 @@ export class FollowWorld {
     const chooseRate = (fault: Fault): number => random.between(5, DRASTIC.includes(fault) ? 25 : 150);
     this.#rates = new Map(FOLLOW_FAULTS.map((fault) => [fault, random.chance(333) ? 0 : chooseRate(fault)]));
     this.#remember();
-    this.#note(0, `an ${this.token.cluster.kind} token of ${this.own.members.length}`);
+    this.#note(0, `${this.token.cluster.kind} token of ${this.own.members.length}`);
   }
 
   injectFaults(): void {
