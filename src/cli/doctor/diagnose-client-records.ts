@@ -16,6 +16,8 @@ export interface PublishedRecords {
   readonly clientRecords?: readonly string[] | undefined;
   /** The cluster as the status of an open token or a DNS token describes it. */
   readonly tokenPeers?: TokenPeers | undefined;
+  /** Whether the token's settings decide the client port or scheme, although its cluster has been seen. */
+  readonly overridesObserved?: boolean | undefined;
   /** Whether a discovery service publishes the examined domain. */
   readonly isTokenDomain?: boolean | undefined;
 }
@@ -29,7 +31,7 @@ interface Seen {
 }
 
 export async function diagnoseClientRecords(
-  { clientRecords = [], tokenPeers, isTokenDomain }: PublishedRecords,
+  { clientRecords = [], tokenPeers, isTokenDomain, overridesObserved }: PublishedRecords,
   { running, peers, memberOf }: Seen,
   probe: ServerProbe,
 ): Promise<readonly Finding[]> {
@@ -44,7 +46,9 @@ export async function diagnoseClientRecords(
   // If the examined member belongs to the cluster at these addresses, its token may only have missed a restore.
   const isOwn = memberOf !== undefined && memberOf === running?.clusterId;
   const ownId = isOwn ? memberOf : (tokenPeers?.foundersId ?? running?.clusterId);
-  const findings = [...assessClientRecords(records, ownId, running && { ...running, members })];
+  const findings = [
+    ...assessClientRecords(records, ownId, running && { ...running, members }, overridesObserved),
+  ];
   if (!isTokenDomain || running === undefined || memberOf !== undefined) return findings;
   // A domain does not name its cluster. But a cluster that still consists of its founders has not grown out of the token's.
   const hasOnlyFounders = computeClusterId(running.members.map(({ id }) => id)) === running.clusterId;

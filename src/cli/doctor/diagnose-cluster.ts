@@ -16,12 +16,14 @@ import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import type { ClientTls, TlsFiles } from "#net/pki/tls.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
+import { SYNC_TOKEN } from "./assess/client-records.ts";
 import { assessDns, type DnsFacts, getSrvRecords } from "./assess/dns.ts";
 import { assessRunningCluster, isMute } from "./assess/health.ts";
 import { assessListing, type TokenListing } from "./assess/listing.ts";
 import { assessPeers } from "./assess/peers.ts";
 import { assessMajority, assessSignedToken, judgeToken, type SignedFacts } from "./assess/signed-token.ts";
 import { assessSrvMembers, type SrvMember } from "./assess/srv-members.ts";
+import { assessStrangers } from "./assess/strangers.ts";
 import { assessToken, type ExaminedMember, type TokenFacts, type TokenUse } from "./assess/token.ts";
 import { omitRepeated } from "./assess/verdict.ts";
 import type { DiskFacts } from "./collect/disk.ts";
@@ -89,6 +91,7 @@ export function diagnoseToken(
       isIncomplete: false,
       records: facts.members,
       clientRecords: facts.followed?.clientRecords,
+      overridesObserved: facts.followed?.overridesObserved,
       tokenPeers: facts.followed?.peers,
     };
   }
@@ -103,6 +106,7 @@ export function diagnoseToken(
     return {
       section,
       clientRecords: facts.service?.followed?.clientRecords,
+      overridesObserved: facts.service?.followed?.overridesObserved,
       tokenPeers: facts.service?.followed?.peers,
       peers: listPeerAddresses(listing.members.map(({ name, peerUrls }) => ({ name, urls: peerUrls }))),
       isIncomplete,
@@ -183,18 +187,27 @@ export async function diagnosePeers(
   let peers = await queryAll(known);
   if (isIncomplete && startsLate) peers = peers.filter(({ connection }) => connection.type !== "refused");
   // A running cluster's member list is more current than the list that founded it.
-  const running = findLikeliestCluster(peers, tokenPeers?.foundersId ?? parseClusterId(listing?.clusterId));
+  const likeliest = findLikeliestCluster(peers, tokenPeers?.foundersId ?? parseClusterId(listing?.clusterId));
+  const ownId = findOwnId(found, likeliest, disk);
+  const running = ownId === undefined || ownId === likeliest?.clusterId ? likeliest : undefined;
+  const members = running?.members ?? [];
+  const isStranger = ({ url, answer }: PeerFacts): boolean =>
+    ownId !== undefined &&
+    answer !== undefined &&
+    answer.clusterId !== ownId &&
+    // Without the token's cluster ID, only a member list can show who has taken whose address.
+    (tokenPeers?.foundersId !== undefined || members.some(({ peerUrls }) => peerUrls.includes(url)));
   // --force-new-cluster is meant for a member whose peers are lost, so their absence is not a finding.
   if (config?.forceNewCluster === true && disk?.identity !== undefined && isStopped && running === undefined)
     return [];
-  const members = running?.members ?? [];
   if (members.length > 0) {
     const now = listPeerAddresses(members.map(({ name, peerUrls }) => ({ name, urls: peerUrls })));
     const queried = new Map(peers.map((peer) => [peer.url, peer]));
     for (const peer of await queryAll(now.filter(({ url }) => !queried.has(url))))
       queried.set(peer.url, peer);
+    // A former member's address is anybody's to use. The client records are checked separately.
     const answering = peers.filter(
-      ({ url, answer }) => answer !== undefined && now.every((each) => each.url !== url),
+      (peer) => peer.answer !== undefined && !isStranger(peer) && now.every(({ url }) => url !== peer.url),
     );
     const current = now.flatMap(({ name, url }) => {
       const peer = queried.get(url);
@@ -207,20 +220,26 @@ export async function diagnosePeers(
       ? config.discoverySrv
       : undefined;
   if (peers.length === 0) return explainMissingPeers(context);
-  const reachable = new Set(peers.filter(({ answer }) => answer !== undefined).map(({ url }) => url));
+  const strangers = peers.filter(isStranger);
+  const reachable = new Set(
+    peers.filter((peer) => peer.answer !== undefined && !isStranger(peer)).map(({ url }) => url),
+  );
   const endpoints = members
     .filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)))
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const isJudged = context.agents?.isJudged === true;
   const clientProbe = new ServerProbe(clientTls, timeoutMs);
+  const takenUrls = strangers.map(({ url }) => url);
+  const seen = { running: likeliest, peers, memberOf: disk?.identity?.clusterId };
   const [clients, recordFindings] = await Promise.all([
-    queryHealth(endpoints, clientProbe),
-    diagnoseClientRecords(found, { running, peers, memberOf: disk?.identity?.clusterId }, clientProbe),
+    queryHealth(endpoints, clientProbe, takenUrls),
+    diagnoseClientRecords(found, seen, clientProbe),
   ]);
   const health = assessRunningCluster({
     ...clients,
     // The peers' section reports those.
     closedPeerUrls: [],
+    takenUrls,
     newcomerUrls: isNew ? [...own] : [],
     size: listing?.clusterId === (running && formatId(running.clusterId)) ? listing?.size : undefined,
     isJudged,
@@ -238,6 +257,7 @@ export async function diagnosePeers(
         ? peers.map(({ url }) => url)
         : sick.flatMap(({ peerURLs }) => peerURLs),
     peers,
+    strangers,
     identity: disk?.identity,
     isIncomplete,
     srvDomain,
@@ -249,6 +269,7 @@ export async function diagnosePeers(
     isNew &&
     config !== undefined &&
     running !== undefined &&
+    strangers.length === 0 &&
     assessed.findings.every(({ code }) => code !== "clusters_differ");
   const section = {
     ...assessed,
@@ -258,7 +279,10 @@ export async function diagnosePeers(
       ...(startsLate && !isIncomplete && !isJudged && !health.isJudged
         ? assessMajority(peers, listing !== undefined)
         : []),
-      ...assessed.findings,
+      ...(ownId === undefined || strangers.length === 0 ? [] : assessStrangers(strangers, ownId, running)),
+      ...(tokenPeers?.foundersId !== undefined && config === undefined && likeliest === undefined
+        ? withSyncAdvice(assessed.findings)
+        : assessed.findings),
       ...(listing === undefined || running === undefined ? [] : assessListing(listing, running, reachable)),
       ...(records?.length && running !== undefined
         ? await assessSrvMembers(records, members, systemResolver)
@@ -280,6 +304,26 @@ function findLikeliestCluster(peers: readonly PeerFacts[], tokenId: bigint | und
   const countVotes = ({ members }: Cluster): number =>
     answers.filter((each) => isSameMemberList(each.members.map(withHexId), members.map(withHexId))).length;
   return answers.toSorted((a, b) => countVotes(b) - countVotes(a))[0];
+}
+
+/**
+ * Returns the cluster of an open token or a DNS token, so that any other is a stranger. It is undefined if the examined
+ * member's data belongs elsewhere, because only the user then knows which cluster is the right one.
+ */
+function findOwnId(
+  { tokenPeers, isTokenDomain }: FoundingPeers,
+  likeliest: Cluster | undefined,
+  disk: DiskFacts | undefined,
+): bigint | undefined {
+  const id = tokenPeers?.foundersId ?? (tokenPeers || isTokenDomain ? likeliest?.clusterId : undefined);
+  const memberOf = disk?.identity?.clusterId;
+  return memberOf === undefined || (memberOf === id && id === likeliest?.clusterId) ? id : undefined;
+}
+
+/** If no member answers, the token may only have missed their replacement. The first finding says so. */
+function withSyncAdvice(findings: readonly Finding[]): readonly Finding[] {
+  const advice = `; if the token's cluster has other members now, ${SYNC_TOKEN}`;
+  return findings.map((finding, at) => (at === 0 ? { ...finding, fix: finding.fix + advice } : finding));
 }
 
 export const listPeerAddresses = (members: readonly AdvertisedMember[]): readonly PeerAddress[] =>

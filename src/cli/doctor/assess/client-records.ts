@@ -33,11 +33,15 @@ interface Running {
 
 export const SYNC_TOKEN = "run `quorate token sync URL --endpoints CLIENT_URL`";
 
-/** @param ownId The cluster that the records should lead to, if it is known. */
+/**
+ * @param ownId The cluster that the records should lead to, if it is known.
+ * @param overridesObserved Whether the token's settings keep the records from following the cluster.
+ */
 export function* assessClientRecords(
   records: readonly RecordFacts[],
   ownId: bigint | undefined,
   running: Running | undefined,
+  overridesObserved = false,
 ): Generator<Finding> {
   const strays: string[] = [];
   for (const record of records) {
@@ -53,14 +57,18 @@ export function* assessClientRecords(
       `the client SRV records send clients of cluster ${formatId(ownId)} to another cluster: ${strays.join(", ")}`,
       `if the token's service cannot see the cluster, ${SYNC_TOKEN}, after a restore with --switch-cluster; if only the port is wrong, run \`quorate token set URL --client-port PORT\`; in a zone of your own, correct the _etcd-client records`,
     );
-  if (running?.clusterId === ownId) yield* assessPorts(records, running);
+  if (running?.clusterId === ownId) yield* assessPorts(records, running, overridesObserved);
 }
 
 /**
  * A record that does not answer proves nothing, because its member may be down. Nor does a port that no member
  * advertises, because NAT may translate it. Only both together do, and only while a member on that host is up.
  */
-function* assessPorts(records: readonly RecordFacts[], running: Running | undefined): Generator<Finding> {
+function* assessPorts(
+  records: readonly RecordFacts[],
+  running: Running | undefined,
+  overridesObserved: boolean,
+): Generator<Finding> {
   const listAdvertised = (record: RecordFacts): readonly string[] =>
     listNeighbours(record, running).flatMap(listPublishableUrls);
   const wrong = records.filter((record) => {
@@ -81,13 +89,26 @@ function* assessPorts(records: readonly RecordFacts[], running: Running | undefi
     yield unchecked("client_srv_differs", what, fix);
     return;
   }
-  const { scheme, port } = parseUrl(advertised[0]);
+  const [first] = advertised;
+  const { scheme, port } = parseUrl(first);
+  // A few hosts may be strangers, and their port would send every client to them.
+  const agreeing = records.filter((record) =>
+    listNeighbours(record, running)
+      .filter(({ isUp }) => isUp)
+      .flatMap(listPublishableUrls)
+      .some((url) => describePort(url) === describePort(first)),
+  );
+  const pin =
+    agreeing.length * 2 > records.length
+      ? `if all members use that port and scheme, run \`quorate token set URL --client-scheme ${scheme} --client-port ${port}\`; otherwise`
+      : "check that those members are your cluster's, because doctor has not found their port on most of the records' hosts; then";
   const mayLeak = scheme === "https" && wrong.some(({ url }) => url.startsWith("http:"));
   yield error(
     "client_srv_differs",
     `${what}, so clients that use the records fail${mayLeak ? ", and may send their password unencrypted" : ""}`,
-    `if all members use that port and scheme, run \`quorate token set URL --client-scheme ${scheme} --client-port ${port}\`; ` +
-      `otherwise remove those settings from the token, and ${SYNC_TOKEN}; in a zone of your own, correct the _etcd-client records`,
+    overridesObserved
+      ? "run `quorate token set URL --client-port=0 --client-scheme=`, so that the records follow the members"
+      : `${pin} remove any client-port and client-scheme from the token, and ${SYNC_TOKEN} unless its service sees the cluster; in a zone of your own, correct the _etcd-client records`,
   );
 }
 

@@ -25,6 +25,7 @@ import {
 } from "../finding.ts";
 import { assessEndpoint } from "./endpoint.ts";
 import { MOVE_MEMBER, MUTE } from "./peers.ts";
+import { REPLACE_DISPLACED } from "./strangers.ts";
 import { ETCD_37_HINT } from "./token.ts";
 import { assessLostNames } from "./token-names.ts";
 
@@ -37,9 +38,20 @@ export interface HealthInput extends HealthFacts {
   readonly size?: number | undefined;
   /** Set if the agents have answered. They know more, so their verdict is the only one. */
   readonly isJudged?: boolean;
+  /** The peer URLs at which another cluster answers. */
+  readonly takenUrls?: readonly string[];
 }
 
 const HOUR_S = 3600;
+
+const DISPLACED: Partial<MemberFacts> = {
+  isHidden: false,
+  cause: {
+    code: "member_unreachable",
+    predicate: "is unreachable (another cluster has its address)",
+    advice: REPLACE_DISPLACED,
+  },
+};
 
 type RespondingEndpoint = EndpointFacts & { readonly status: StatusResponse };
 
@@ -89,7 +101,7 @@ export function isMute({ connection, isLate }: EndpointFacts): boolean {
 }
 
 function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpoint[]): Verdict {
-  const { endpoints, size, newcomerUrls = [] } = input;
+  const { endpoints, size, newcomerUrls = [], takenUrls = [] } = input;
   // Without a member list, the endpoints that respond are all that is known.
   const members =
     input.members.length > 0
@@ -104,12 +116,11 @@ function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpo
   const verdict = judgeCluster({
     hasAgents: false,
     size: input.members.length > 0 ? size : undefined,
-    members: members.map((member) =>
-      toMemberFacts(
-        member,
-        endpoints.find((each) => isMemberEndpoint(each, member)),
-      ),
-    ),
+    members: members.map((member) => {
+      const endpoint = endpoints.find((each) => isMemberEndpoint(each, member));
+      const isDisplaced = endpoint === undefined && member.peerURLs.some((url) => takenUrls.includes(url));
+      return { ...toMemberFacts(member, endpoint), ...(isDisplaced && DISPLACED) };
+    }),
     alarms: responding.flatMap(({ status }) => parseAlarms(status.errors)),
   });
   // A member need not have started yet if it is the examined one, or if its agent is still joining a cluster that serves.

@@ -31,6 +31,8 @@ export interface PeersInput {
   readonly now: Date;
   /** The peer URLs of the members for which the cluster's verdict says why they do not respond. */
   readonly sick?: readonly string[];
+  /** The peers at whose addresses another cluster answers. They count as missing, and the caller reports them. */
+  readonly strangers?: readonly PeerFacts[];
 }
 
 export const MUTE: readonly string[] = ["refused", "silent", "unresponsive"];
@@ -41,7 +43,8 @@ const ROUND_TRIPS_PER_ELECTION = 10;
 type RespondingPeer = PeerFacts & { readonly answer: PeerInfo };
 
 export function assessPeers(input: PeersInput): ReportSection {
-  const { peers, isIncomplete } = input;
+  const { isIncomplete, strangers = [] } = input;
+  const peers = input.peers.filter((peer) => !strangers.includes(peer));
   const responding = peers.filter((peer): peer is RespondingPeer => peer.answer !== undefined);
   const waiting = isIncomplete ? peers.filter(isWaiting) : [];
   const lost = peers.filter(({ connection, url }) => connection.type === "unknownHost" && hasTokenName(url));
@@ -62,7 +65,7 @@ export function assessPeers(input: PeersInput): ReportSection {
     seen:
       waiting.length > 0
         ? `${plural(waiting.length, "peer is", "peers are")} waiting for the remaining members`
-        : describeResponding(responding.length, peers.length, "peer URL") +
+        : describeResponding(responding.length, input.peers.length, "peer URL") +
           (responding.length === 0 ? "" : `; ${formatVersions(responding)}`),
     findings: [
       ...assessLostNames(lost.map(({ url }) => url)),
@@ -81,7 +84,8 @@ const isWaiting = ({ connection, answer }: PeerFacts): boolean =>
  * Names a peer in the report. A numeric name is left out, because etcd numbers the members that it finds in DNS until
  * they have published their names.
  */
-const formatPeer = ({ name, url }: PeerFacts): string => (/^\d*$/.test(name) ? url : `${name} (${url})`);
+export const formatPeer = ({ name, url }: PeerFacts): string =>
+  /^\d*$/.test(name) ? url : `${name} (${url})`;
 
 const formatVersions = (responding: readonly RespondingPeer[]): string =>
   `etcd ${[...new Set(responding.map(({ answer }) => answer.version))].toSorted().join(", ")}`;

@@ -11,6 +11,8 @@ export interface FollowedFacts {
   readonly peers: TokenPeers | undefined;
   /** The URLs that its client SRV records stand for. */
   readonly clientRecords: readonly string[];
+  /** Whether its settings decide the client port or scheme, although its cluster has been seen. */
+  readonly overridesObserved: boolean;
   readonly warnings: readonly string[];
 }
 

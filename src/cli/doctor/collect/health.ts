@@ -56,14 +56,22 @@ const CATCH_UP_MS = 1000;
  */
 const PEER_PORT_MS = 500;
 
-/** Queries the given endpoints, and then the members that they do not cover. */
-export async function queryHealth(urls: readonly string[], probe: ServerProbe): Promise<HealthFacts> {
+/**
+ * Queries the given endpoints, and then the members that they do not cover.
+ * @param takenUrls The peer URLs at which another cluster answers. Those members are not asked.
+ */
+export async function queryHealth(
+  urls: readonly string[],
+  probe: ServerProbe,
+  takenUrls: readonly string[] = [],
+): Promise<HealthFacts> {
   const queryAll = (all: readonly string[]) => Promise.all(all.map((url) => queryEndpoint(url, probe)));
   const given = await queryAll(urls);
   const members = await listMembers(given, probe);
   const known = new Set(given.map(({ status }) => status?.header?.memberId));
   const others = members
     .filter(({ ID, clientURLs }) => !known.has(ID) && clientURLs.every((url) => !urls.includes(url)))
+    .filter(({ peerURLs }) => !peerURLs.some((url) => takenUrls.includes(url)))
     .flatMap(({ clientURLs }) => clientURLs.slice(0, 1));
   const endpoints = [...given, ...(await queryAll(others))];
   const peerUrls = (members.length > 1 ? members : []).flatMap((member) =>

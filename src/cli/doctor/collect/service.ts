@@ -102,12 +102,16 @@ function toListing({ cluster_id: clusterId, members, observed }: TokenStatus): T
 }
 
 async function toFollowedFacts(status: TokenStatus): Promise<FollowedFacts> {
-  const { kind, domain, observed, client_endpoints: endpoints = [], warnings } = status;
+  const { kind, domain, observed, client_endpoints: endpoints = [], settings = {}, warnings } = status;
   // A DNS token's records may be served from its zone file, even if the service publishes no domain.
   const hasRecords = observed !== undefined && (kind === "dns" || domain !== undefined);
   return {
     peers: observed && (await listTokenPeers(status, systemResolver)),
     clientRecords: hasRecords ? endpoints.filter((url) => getUrlHost(url) !== "") : [],
+    overridesObserved:
+      observed?.seen_at !== undefined &&
+      observed.state !== "unobserved" &&
+      ("client-port" in settings || "client-scheme" in settings),
     warnings,
   };
 }
