@@ -179,7 +179,7 @@ function formatFinding({
   problem,
   advice,
 }: Record<"severity" | "problem" | "advice", string>): string[] {
-  return [`${severity}: ${problem}`, `  fix: ${advice}`, ""];
+  return [`${severity}: ${problem}`, ...(advice === "" ? [] : [`  fix: ${advice}`]), ""];
 }
 
 function printLines(lines: readonly string[]): void {

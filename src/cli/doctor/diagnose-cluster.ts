@@ -227,6 +227,7 @@ export async function diagnosePeers(
   const endpoints = members
     .filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)))
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const isOpenToken = listing !== undefined && !startsLate;
   const isJudged = context.agents?.isJudged === true;
   const clientProbe = new ServerProbe(clientTls, timeoutMs);
   const takenUrls = strangers.map(({ url }) => url);
@@ -240,6 +241,7 @@ export async function diagnosePeers(
     // The peers' section reports those.
     closedPeerUrls: [],
     takenUrls,
+    isOpenToken,
     newcomerUrls: isNew ? [...own] : [],
     size: listing?.clusterId === (running && formatId(running.clusterId)) ? listing?.size : undefined,
     isJudged,
@@ -273,6 +275,14 @@ export async function diagnosePeers(
     assessed.findings.every(({ code }) => code !== "clusters_differ");
   const section = {
     ...assessed,
+    members:
+      !isOpenToken || running === undefined
+        ? undefined
+        : members.map(({ name, peerUrls, clientUrls }) => ({
+            name,
+            hasStarted: clientUrls.length > 0,
+            answers: peerUrls.some((url) => reachable.has(url)),
+          })),
     findings: [
       ...(isJoining ? await tryJoin(config, running) : []),
       ...assessIdentity(context, members, peers, own),

@@ -20,6 +20,7 @@ import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
 import { assessDisk } from "./assess/disk.ts";
 import { assessFlags } from "./assess/flags.ts";
 import { assessAgreement, assessOldData, assessProxy } from "./assess/founders.ts";
+import { reconcileLateFounders } from "./assess/late-founders.ts";
 import { assessStoredVersion } from "./assess/release.ts";
 import type { ExaminedMember } from "./assess/token.ts";
 import { addVerdict, assessAgents } from "./assess/verdict.ts";
@@ -137,7 +138,7 @@ export async function diagnoseNode(
     ...(proxy === undefined ? [] : [proxy.section]),
     ...(!(lacksSecret && derivedTls?.peer) ? await diagnosePeers(known, context, options) : []),
   ];
-  return addVerdict(sections, found.reported, agents);
+  return addVerdict(reconcileLateFounders(sections), found.reported, agents);
 }
 
 function hasRegistered(config: NodeConfig): boolean {

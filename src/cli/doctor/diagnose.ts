@@ -7,6 +7,7 @@ import { useNameServers } from "#lib/resolver.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { assessDisk, assessNamedDirectory } from "./assess/disk.ts";
 import { assessRunningCluster } from "./assess/health.ts";
+import { reconcileLateFounders } from "./assess/late-founders.ts";
 import { addVerdict } from "./assess/verdict.ts";
 import { chooseTls } from "./choose-tls.ts";
 import { inspectDisk } from "./collect/disk.ts";
@@ -106,7 +107,7 @@ export async function diagnose(
     const grpcFailure = isWaiting ? await findGrpcFailure(withPort(url), serviceProbe) : undefined;
     const found = diagnoseToken(url, facts, undefined, { usedDataDirs, grpcFailure });
     const examined = needsSecret(found) ? [found.section, WITHOUT_SECRET] : await follow(found);
-    sections.push(...addVerdict(examined, found.reported));
+    sections.push(...addVerdict(reconcileLateFounders(examined), found.reported));
   }
   const hasTlsFlags = [options.tls, options.peerTls].some(({ caFile, certFile }) => caFile || certFile);
   for (const domain of subject.domains) {

@@ -13,7 +13,7 @@ export interface Finding {
   readonly severity: "error" | "warning" | "unchecked";
   /** The problem, as a sentence without its period. */
   readonly what: string;
-  /** The remedy, as a sentence without its period. */
+  /** The remedy, as a sentence without its period. Empty if `what` quotes a text that has its own advice. */
   readonly fix: string;
 }
 
@@ -38,6 +38,14 @@ export interface ReportSection {
   /** The machines that the token lists. Like `verdict`, this is only for `quorate status`. */
   readonly registered?: readonly { name: string; urls: readonly string[]; role: "voter" | "proxy" }[];
   readonly verdict?: Verdict | undefined;
+  /** The present members of an open token's cluster, as its peers list them. */
+  readonly members?: readonly PresentMember[] | undefined;
+}
+
+interface PresentMember {
+  readonly name: string;
+  readonly hasStarted: boolean;
+  readonly answers: boolean;
 }
 
 type CreateFinding = (code: FindingCode, what: string, fix: string) => Finding;

@@ -17,7 +17,10 @@ export const isHealthy = (sections: readonly ReportSection[]): boolean =>
 export function describeReport(sections: readonly ReportSection[]): string {
   const lines = sections.flatMap(({ name, seen, findings }) => [
     `${name}: ${seen === "" ? "see below" : seen}`,
-    ...findings.flatMap(({ severity, what, fix }) => [`  ${LABELS[severity]}: ${what}`, `    fix: ${fix}`]),
+    ...findings.flatMap(({ severity, what, fix }) => [
+      `  ${LABELS[severity]}: ${what}`,
+      ...(fix === "" ? [] : [`    fix: ${fix}`]),
+    ]),
   ]);
   // Escape control characters, because names and reasons come from the network.
   return [...lines, formatVerdict(sections)].map((line) => `${toPrintable(line)}\n`).join("");

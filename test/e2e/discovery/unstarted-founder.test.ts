@@ -20,6 +20,7 @@ import {
   waitUntilHealthy,
   waitUntilReady,
 } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { selectRows } from "#test/support/lab/matrix.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -77,12 +78,21 @@ test.concurrent.for(ROWS)(
 
     const [command = "", ...others] = await collectAdvice(/was down when its token completed,.*\n/);
     expect(others).toEqual([command, command, command]);
+    const early = await examine([url]);
+    expect(early.filter(({ what }) => what.includes(command))).toHaveLength(1);
+    expect(early.map(({ fix }) => fix).join()).not.toMatch(/added with|member remove|correct that/);
     const joined = await startAgain(lab, etcd, late, { flags: command.split(" ") });
     await waitUntilHealthy([joined]);
     const read = await etcdctl(lab, etcd, [joined.clientUrl], "3", "get", "--print-value-only", "greeting");
     expect(read).toBe("hello");
 
     await joined.program.waitForOutput(/published/);
+    await eventually(
+      "a lists its client URL",
+      async () =>
+        (await (await fetch(`${a.peerUrl}/members`)).text()).includes(joined.clientUrl) || undefined,
+    );
+    expect((await examine([url])).map(({ code }) => code)).not.toContain("registration_refused");
     await joined.program.stop("SIGKILL");
     rmSync(late.dataDir, { recursive: true });
     const afterWipe = await collectAdvice(new RegExp(`${DUPLICATE.source}|has already joined.*\\n`));

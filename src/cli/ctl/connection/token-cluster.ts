@@ -1,5 +1,6 @@
 /** Connects `quorate ctl` to the cluster of an open token or a DNS token (`--discovery`). */
 
+import { explainMissingToken } from "#cli/support/explain-missing-token.ts";
 import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { createTokenService, type TokenService } from "#discovery-api/client/http/token-service.ts";
 import { readMemberValue } from "#discovery-api/client/registration/initial-cluster.ts";
@@ -144,6 +145,8 @@ async function readToken(service: TokenService): Promise<TokenCluster> {
 async function readListing(service: TokenService): Promise<TokenCluster> {
   const result = await readV2(service);
   if (result.type === "unavailable" && result.error !== undefined) throw result.error;
+  const gone = result.type === "rejected" ? explainMissingToken(result.cause) : undefined;
+  if (gone !== undefined) throw createNoClusterError(service, gone);
   if (result.type !== "listing")
     throw createNoClusterError(
       service,

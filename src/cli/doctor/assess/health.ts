@@ -24,6 +24,7 @@ import {
   warning,
 } from "../finding.ts";
 import { assessEndpoint } from "./endpoint.ts";
+import { START_LATE_FOUNDER } from "./late-founders.ts";
 import { MOVE_MEMBER, MUTE } from "./peers.ts";
 import { REPLACE_DISPLACED } from "./strangers.ts";
 import { ETCD_37_HINT } from "./token.ts";
@@ -40,6 +41,8 @@ export interface HealthInput extends HealthFacts {
   readonly isJudged?: boolean;
   /** The peer URLs at which another cluster answers. */
   readonly takenUrls?: readonly string[];
+  /** Whether the cluster was founded with an open token. */
+  readonly isOpenToken?: boolean;
 }
 
 const HOUR_S = 3600;
@@ -119,7 +122,12 @@ function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpo
     members: members.map((member) => {
       const endpoint = endpoints.find((each) => isMemberEndpoint(each, member));
       const isDisplaced = endpoint === undefined && member.peerURLs.some((url) => takenUrls.includes(url));
-      return { ...toMemberFacts(member, endpoint), ...(isDisplaced && DISPLACED) };
+      const facts = toMemberFacts(member, endpoint);
+      if (isDisplaced) return { ...facts, ...DISPLACED };
+      // Only a founder has a name before it has started.
+      if (!input.isOpenToken || facts.addedAt === undefined || member.name === "") return facts;
+      const predicate = `has never started at ${facts.addedAt}, but already counts toward the quorum`;
+      return { ...facts, cause: { code: "member_unstarted", predicate, advice: START_LATE_FOUNDER } };
     }),
     alarms: responding.flatMap(({ status }) => parseAlarms(status.errors)),
   });

@@ -84,9 +84,7 @@ const JUDGED_BY_DOCTOR = /^an even size |^a cluster of 1 |the whole cluster is o
 /** Repeats a token's warnings. They contain their own advice. */
 export function assessTokenWarnings(followed: FollowedFacts | undefined): readonly Finding[] {
   const warnings = (followed?.warnings ?? []).filter((text) => !JUDGED_BY_DOCTOR.test(text));
-  return warnings.map((text) =>
-    warning("token_warning", `the token warns that ${text}`, "correct that, unless it is intended"),
-  );
+  return warnings.map((text) => warning("token_warning", `the token warns that ${text}`, ""));
 }
 
 /** @param report `error` if the service or the member is known to need gRPC, and `warning` otherwise. */

@@ -1,4 +1,4 @@
-/** Tells a token's own members from another cluster that answers at their addresses. Pure. */
+/** Tells a token's own members from another cluster that answers at their addresses. */
 import { SEE_REPLACEMENT } from "#discovery-api/client/registration/rules.ts";
 import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";

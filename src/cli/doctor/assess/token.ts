@@ -42,7 +42,7 @@ export type TokenFacts =
   /** The settings do not name a token. */
   | { readonly type: "invalid"; readonly reason: string }
   /** The service does not know the token. */
-  | { readonly type: "unknown" }
+  | { readonly type: "unknown"; readonly explanation?: string | undefined }
   /** The server is not a discovery service. */
   | { readonly type: "foreign"; readonly reason: string }
   /** The service denies access to this member. */
@@ -181,14 +181,18 @@ function explainReadFailure(
       return describeMissingGrpc(error, facts.reason);
     case "invalid":
       return error("token_url", facts.reason, "use the URL that `quorate new` prints");
-    case "unknown":
+    case "unknown": {
+      const next = hasSelf
+        ? MISSING_TOKEN_ADVICE
+        : "a running cluster needs no new token, so see `quorate docs troubleshoot/repair the-token-is-gone`";
+      if (facts.explanation !== undefined)
+        return error("token_unknown", `the token does not exist, and ${facts.explanation}`, next);
       return error(
         "token_unknown",
         "the token does not exist: it has expired, was deleted, is mistyped, or was lost with the service's data",
-        hasSelf
-          ? `check the URL; ${MISSING_TOKEN_ADVICE}`
-          : "check the URL; a running cluster needs no new token, so see `quorate docs troubleshoot/repair the-token-is-gone`",
+        `check the URL; ${next}`,
       );
+    }
     case "foreign":
       return error(
         "token_foreign",

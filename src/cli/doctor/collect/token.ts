@@ -1,4 +1,5 @@
 /** Reads a token from a discovery service without registering. */
+import { explainMissingToken } from "#cli/support/explain-missing-token.ts";
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import { createTokenService, type TokenService } from "#discovery-api/client/http/token-service.ts";
 import { extractToken } from "#discovery-api/client/http/token-url.ts";
@@ -73,7 +74,7 @@ function classifyV2Failure(response: Exclude<V2Failure, { readonly type: "unavai
         : { type: "foreign", reason: response.reason };
     case "rejected":
       return response.errorCode === V2_ERROR.keyNotFound
-        ? { type: "unknown" }
+        ? { type: "unknown", explanation: explainMissingToken(response.cause) }
         : { type: "foreign", reason: response.message };
     default:
       return response satisfies never;
@@ -114,7 +115,7 @@ async function classifyRpcFailure(
   config: DiscoveryV3Config,
   timeoutMs: number,
 ): Promise<TokenFacts> {
-  if (code === Code.notFound) return { type: "unknown" };
+  if (code === Code.notFound) return { type: "unknown", explanation: explainMissingToken(reason) };
   const service = code === Code.failedPrecondition ? toHttpService(config, timeoutMs) : undefined;
   const dnsToken = service && (await queryDnsToken(service));
   if (dnsToken !== undefined) return dnsToken;

@@ -1,6 +1,7 @@
 /** Doctor examines the token of a real cluster whose members change, and lose their addresses to another cluster. */
 import { expect, test } from "vitest";
 import type { ReportSection } from "#cli/doctor/finding.ts";
+import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { etcd35, requireBoth } from "#test/support/lab/binaries.ts";
 import { PATIENT, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
@@ -33,13 +34,14 @@ test("doctor tells a token's cluster from a stranger, and accepts a member that 
   };
 
   const url = await service.newToken("size=3&client-port=2379");
+  const readStatus = async () => JSON.parse(await service.curl(`${url}?status`)) as TokenStatus;
   const founders = await Promise.all(
     (["a", "b", "c"] as const).map((name) => start(name, HOSTS[name], `--discovery=${url}`)),
   );
   await waitUntilReady(founders);
   await waitUntilCaughtUp(lab, founders, place);
   const { members } = await eventually("the service has seen every client URL", async () => {
-    const status = observe(await service.status(url));
+    const status = observe(await readStatus());
     return status.observed?.members.every(({ condition }) => condition === "answers") ? status : undefined;
   });
   // This token stands for the same cluster, but never learns of a change.
@@ -71,7 +73,7 @@ test("doctor tells a token's cluster from a stranger, and accepts a member that 
   await founders[0]?.program.stop();
   await waitUntilReady([await start("other", HOSTS.a, `--initial-cluster=other=http://${HOSTS.a}:2380`)]);
   await eventually("the records leave the stranger out", async () => {
-    const { client_endpoints: endpoints = [] } = observe(await service.status(url));
+    const { client_endpoints: endpoints = [] } = observe(await readStatus());
     return !endpoints.join().includes(HOSTS.a) || undefined;
   });
   for (const { errors, output, seen } of await Promise.all([url, domain].map(doctor))) {

@@ -1,5 +1,6 @@
 /** Doctor repeats the warnings of the real service, however it learns of the token. */
 import { expect, onTestFinished, test } from "vitest";
+import { describeReport } from "#cli/doctor/report.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
@@ -51,10 +52,11 @@ test("each form of doctor repeats a token's warnings, except those about its siz
     code: "token_warning",
     severity: "warning",
     what: 'the token warns that a member is named "default", so a second member without --name will be rejected; set --name on each member',
-    fix: "correct that, unless it is intended",
+    fix: "",
   };
   for (const form of forms) {
     const warnings = (await examine(...form)).filter(({ code }) => code === "token_warning");
     expect([form, warnings]).toEqual([form, [expected]]);
+    expect(describeReport([{ name: "token", seen: "", findings: warnings }])).not.toContain("fix:");
   }
 });
