@@ -71,16 +71,17 @@ async function startFollowing(machines = [1]) {
   return { lan, discovery, countLooks, readState, restart };
 }
 
-test("a new cluster is asked every second until it answers, and then every ten, without a write", async () => {
+test("a new cluster is asked every second until it answers, and then every ten, and is written once", async () => {
   const { lan, discovery, countLooks, readState } = await startFollowing();
   lan.stop(1);
   expect(await countLooks(20)).toBe(20);
+  const onChange = vi.fn();
+  discovery.tokens.onChange(onChange);
   lan.start(1);
   expect(await countLooks(1)).toBe(1);
   expect(await readState()).toBe("healthy");
-  const { index } = discovery.tokens;
   expect(await countLooks(100)).toBe(10);
-  expect(discovery.tokens.index).toBe(index);
+  expect(onChange).toHaveBeenCalledOnce();
 });
 
 test("a silent cluster is asked less and less often, and after a week only when somebody reads its token", async () => {
