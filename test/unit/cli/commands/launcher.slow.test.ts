@@ -69,7 +69,9 @@ test("bin/quorate runs the build unless it is incomplete or a source file is new
     utimesSync(join(folder, "src/main.ts"), now, seconds);
     return (await run(launcher, [])).stdout;
   };
-  for (const older of ["src", "package.json"]) utimesSync(join(folder, older), now, now - 60);
+  write("migrations/README.md", "");
+  for (const older of ["src", "migrations/README.md", "migrations", "package.json"])
+    utimesSync(join(folder, older), now, now - 60);
   expect(await outputAt(now - 60)).toBe("source");
   write("dist/index.d.ts", "");
   expect(await outputAt(now - 60)).toBe("built");

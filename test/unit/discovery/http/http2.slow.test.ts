@@ -283,7 +283,7 @@ describe("the HTTP/2 server", () => {
     }
     // The server never reads these bodies. They must not use up the connection's flow-control window.
     for (let n = 0; n < 14; n++) {
-      expect((await client.request("PATCH", path, "x".repeat(60_000))).status).toBe(405);
+      expect((await client.request("PROPFIND", path, "x".repeat(60_000))).status).toBe(405);
     }
     expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
   });

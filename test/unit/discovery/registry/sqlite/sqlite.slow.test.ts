@@ -13,7 +13,7 @@ import {
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
+import { CONVERTED_FORMAT, migrate } from "#discovery/registry/sqlite/migrations.ts";
 import { openRegistryFile, toEnvironmentError } from "#discovery/registry/sqlite/sqlite-file.ts";
 import { openSqliteRegistry, type SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -185,7 +185,7 @@ describe("opening the registry fails", () => {
     const before = readFileSync(path);
     const error = await catchEnvironmentError(openSqliteRegistry(path));
     expect(error.message).toContain(
-      `format 999, but this version supports formats up to ${readMigrations().at(-1)?.version}`,
+      `format 999, but this version supports formats up to ${CONVERTED_FORMAT}`,
     );
     expect(readFileSync(path)).toEqual(before);
   });
