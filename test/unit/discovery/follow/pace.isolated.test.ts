@@ -75,7 +75,7 @@ test("a new cluster is asked every second until it answers, and then every ten, 
   const { lan, discovery, countLooks, readState } = await startFollowing();
   lan.stop(1);
   expect(await countLooks(20)).toBe(20);
-  const onChange = vi.fn();
+  const onChange = vi.fn<() => void>();
   discovery.tokens.onChange(onChange);
   lan.start(1);
   expect(await countLooks(1)).toBe(1);
