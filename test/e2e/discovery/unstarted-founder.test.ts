@@ -56,9 +56,8 @@ test.concurrent.for(ROWS)(
     const [a, b] = await Promise.all([start("a"), start("b")]);
     await waitUntilReady([a, b]);
     await etcdctl(lab, etcd, [a.clientUrl], "3", "put", "greeting", "hello");
-    await context.expect
-      .poll(() => service.status(url), { timeout: 30_000 })
-      .toMatchObject({ observed: { state: "degraded" } });
+    const degraded = { observed: { state: "degraded" } };
+    await context.expect.poll(() => service.status(url), { timeout: 30_000 }).toMatchObject(degraded);
     if (!hasQuorum) await b.program.stop("SIGKILL");
 
     /** Returns what etcd, the token's status, doctor and `quorate node` say about the member's start without data. */
