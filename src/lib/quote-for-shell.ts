@@ -4,6 +4,7 @@
  * Quotes text, if necessary, so that a POSIX shell or zsh reads it as one word. A leading `=` needs quotes because zsh
  * would expand it.
  */
-export function quoteForShell(text: string): string {
-  return /^(?!=)[\w.,:=/%-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+export function quoteForShell(value: string | number): string {
+  const text = String(value);
+  return /^(?!=)[\p{L}\w.,:=/%@+-]+$/u.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

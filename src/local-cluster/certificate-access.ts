@@ -122,7 +122,7 @@ export class CertificateAccess {
 function formatScript(variables: Environment): string {
   return Object.entries(variables)
     .map(([name, value]) =>
-      value === undefined ? `unset ${name}\n` : `export ${name}=${quoteForShell(value)}\n`,
+      value === undefined ? `unset ${name}\n` : `export ${quoteForShell(name)}=${quoteForShell(value)}\n`,
     )
     .join("");
 }

@@ -2,6 +2,7 @@
  * Fills a local cluster from a real cluster's backup, for `quorate up --restore`. The members get a new member list, and
  * a CA that has nothing to do with the real cluster's secret.
  */
+
 import { rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
@@ -34,6 +35,7 @@ import {
   toProblem,
 } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { CertificateAccess } from "./certificate-access.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { hideSettings } from "./inherited-variables.ts";
@@ -171,7 +173,7 @@ export class Drill extends CertificateAccess {
     } catch (cause) {
       if (!hasCode(cause, "backup_damaged")) throw cause;
       throw new RefusedError("backup_damaged", toProblem(cause).problem, {
-        advice: `to open an older one, give --restore a time from \`quorate backup list --backup-from ${location}\``,
+        advice: `to open an older one, give --restore a time from \`quorate backup list --backup-from ${quoteForShell(location)}\``,
         cause,
       });
     }

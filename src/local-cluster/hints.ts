@@ -17,7 +17,7 @@ const ENDPOINTS = 3;
  * @param quorate The command that runs quorate.
  * @param data ` --data-dir DIR`, or empty for the default.
  */
-export function listOpenTokenHints(plan: Plan, quorate: string, data: string): readonly string[] {
+export function listOpenTokenHints(plan: Plan, command: string, quotedFlag: string): readonly string[] {
   const { size, etcd, domain, dnsPort } = plan;
   const addresses = getFounders(plan).slice(0, ENDPOINTS).map(formatClientAddress);
   // etcd's own proxy does not forward the v3 API.
@@ -26,30 +26,32 @@ export function listOpenTokenHints(plan: Plan, quorate: string, data: string): r
     ...(etcd === "" ? [`Status page: http://${addresses[0]}/ui/`] : []),
     "Try in another terminal:",
     domain === undefined
-      ? `  curl ${plan.discoveryUrl}`
-      : `  dig @127.0.0.1 -p ${dnsPort} +short SRV _etcd-server${usesOwnResolver(plan) ? "-ssl" : ""}._tcp.${domain}`,
-    `  export ETCDCTL_ENDPOINTS=${addresses.join(",")}`,
-    `  ${quorate} ctl put greeting hello`,
-    ...(proxy === undefined ? [] : [`  ETCDCTL_ENDPOINTS=${proxy} ${quorate} ctl get greeting`]),
-    `  ${quorate} ctl endpoint status -w table`,
-    ...(size > 2 ? [`  ${quorate} up kill leader${data}`] : []),
+      ? `  curl ${quoteForShell(plan.discoveryUrl)}`
+      : `  dig @127.0.0.1 -p ${quoteForShell(dnsPort)} +short SRV _etcd-server${usesOwnResolver(plan) ? "-ssl" : ""}._tcp.${quoteForShell(domain)}`,
+    `  export ETCDCTL_ENDPOINTS=${quoteForShell(addresses.join(","))}`,
+    `  ${command} ctl put greeting hello`,
+    ...(proxy === undefined
+      ? []
+      : [`  ETCDCTL_ENDPOINTS=${quoteForShell(proxy)} ${command} ctl get greeting`]),
+    `  ${command} ctl endpoint status -w table`,
+    ...(size > 2 ? [`  ${command} up kill leader${quotedFlag}`] : []),
   ];
 }
 
 /** Returns the hints for a restored cluster. @param script The file that sets a shell's variables. */
-export function listRestoredHints(quorate: string, script: string): readonly string[] {
+export function listRestoredHints(command: string, script: string): readonly string[] {
   return [
     "Try in another terminal:",
     `  . ${quoteForShell(script)}`,
-    `  ${quorate} ctl get --prefix --keys-only --limit 20 ""`,
+    `  ${command} ctl get --prefix --keys-only --limit 20 ""`,
   ];
 }
 
 /** Returns the hints for a signed cluster. @param script The file that sets a shell's variables. */
 export function listSignedHints(
   plan: Plan,
-  quorate: string,
-  data: string,
+  command: string,
+  quotedFlag: string,
   { joinUrl, script }: Record<"joinUrl" | "script", string>,
 ): readonly string[] {
   return [
@@ -57,8 +59,8 @@ export function listSignedHints(
     `Status page: ${plan.discoveryUrl}`,
     "Try in another terminal:",
     `  . ${quoteForShell(script)}`,
-    `  ${quorate} ctl put greeting hello`,
-    `  ${quorate} status`,
-    ...(plan.size >= HEALING_SIZE_MIN ? [`  ${quorate} up destroy leader${data}`] : []),
+    `  ${command} ctl put greeting hello`,
+    `  ${command} status`,
+    ...(plan.size >= HEALING_SIZE_MIN ? [`  ${command} up destroy leader${quotedFlag}`] : []),
   ];
 }

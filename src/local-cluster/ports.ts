@@ -6,10 +6,12 @@
  * that socket, because members use only TCP and DNS uses only the first port. The kernel releases the claim when this
  * process ends.
  */
+
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { EnvironmentError } from "#lib/errors.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 
 /** A member needs both TCP ports of its pair, HTTP needs the first, and DNS needs the first for TCP and UDP. */
 export type PortUse = "member" | "http" | "dns";
@@ -65,7 +67,7 @@ export class PortClaims {
         advice:
           taken > LAST_PORT
             ? "choose a lower --port"
-            : `find the process with \`ss -ltunp 'sport = :${taken}'\` and stop it, or choose another ${other}`,
+            : `find the process with \`ss -ltunp ${quoteForShell(`sport = :${taken}`)}\` and stop it, or choose another ${other}`,
       },
     );
   }

@@ -6,6 +6,7 @@ import type { Logger } from "pino";
 import { formatProblem, isExpectedError, toProblem } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { logBug } from "#lib/log/log-bug.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import type { Listener } from "#net/server/listener.ts";
 import { assessServing, type Readiness } from "../rules/health/readiness.ts";
@@ -42,7 +43,7 @@ export class StatusPort {
   async #tryToOpen(): Promise<Listener | undefined> {
     const address = this.#address;
     const logger = this.#logger;
-    const namedBy = `--listen-status ${joinHostPort(address.host, address.port)}`;
+    const namedBy = `--listen-status ${quoteForShell(joinHostPort(address.host, address.port))}`;
     try {
       const listener = await serveApp(this.#app, { address, namedBy, tls: undefined, logger });
       logger.info({ urls: listener.urls }, "the status port is open");

@@ -1,10 +1,12 @@
 /** Keeps backups on a remote of the user's rclone, such as Azure Blob Storage, Google Cloud Storage or SFTP. */
+
 import { randomBytes } from "node:crypto";
 import { open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseRcloneLocation } from "#agent/backup/backup-flags.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
 import { Rclone, RcloneError } from "./rclone.ts";
 import { splitIntoBlocks } from "./streaming-aead.ts";
@@ -146,7 +148,7 @@ export class RcloneDestination implements Destination {
     await this.#rclone.run(["lsf", "--dirs-only", this.#bucket]).catch((cause: unknown) => {
       ignoreMissing(cause);
       throw new EnvironmentError("backup_failed", `the bucket or container ${this.#bucket} does not exist`, {
-        advice: `check its name, or create it with \`rclone mkdir ${this.#bucket}\``,
+        advice: `check its name, or create it with \`rclone mkdir ${quoteForShell(this.#bucket)}\``,
         cause,
       });
     });

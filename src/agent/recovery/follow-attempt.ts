@@ -6,6 +6,7 @@
 import { formatQuotaShare, getQuotaShare } from "#discovery-api/health/check-space.ts";
 import { EnvironmentError, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { AgentNetwork, Clock } from "../machine.ts";
 import { isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";
@@ -86,7 +87,7 @@ export async function followGrowth(
         "not_recovered",
         `the new cluster's member does not start on ${first.name}: ${activity.reason?.trim()}; ${first.name} keeps trying`,
         {
-          advice: `repair that, or stop \`quorate join\` there and run this command again with --gone ${first.name}`,
+          advice: `repair that, or stop \`quorate join\` there and run this command again with --gone ${quoteForShell(first.name)}`,
         },
       );
     const cluster =
@@ -178,7 +179,7 @@ async function pollStatus(
           "timeout",
           `${name} has stopped answering (no response for ${SILENCE_MS / 1000} s), and may still be working: ${cause.problem}`,
           {
-            advice: `start \`quorate join\` there, and run this command again; if that machine is lost, add --gone ${name}`,
+            advice: `start \`quorate join\` there, and run this command again; if that machine is lost, add --gone ${quoteForShell(name)}`,
             cause,
           },
         );

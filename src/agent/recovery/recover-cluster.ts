@@ -8,6 +8,7 @@ import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { findMachines, type MachineHints } from "../api/find-machines.ts";
 import { NoAnswerError } from "../rules/agent-api.ts";
 import { getAppliedPieces } from "../rules/backups/restore-target.ts";
@@ -274,7 +275,7 @@ async function confirmGone(
     throw new RecoveryBlockedError(
       plan,
       `${joinNames(names)} did not answer, and could go on as a second cluster`,
-      `bring them back, or make sure that they are switched off and add --gone ${complete.join(",")}`,
+      `bring them back, or make sure that they are switched off and add --gone ${quoteForShell(complete.join(","))}`,
     );
   }
   return [...request.gone, ...names];

@@ -99,12 +99,12 @@ export function reportCluster(
  */
 function explainLoss(cause: unknown, settings: SignedTokenSettings): never {
   if (!hasCode(cause, "key_required")) throw cause;
-  const flags = ["--access-key-file FILE", ...formatSettings(settings)].join(" ");
+  const quotedFlags = ["--access-key-file FILE", ...formatSettings(settings)].join(" ");
   throw new RefusedError(
     "key_required",
     "the discovery service has lost the token, and needs a key to create it again",
     {
-      advice: `run \`quorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints URL ${flags}\` once`,
+      advice: `run \`quorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints URL ${quotedFlags}\` once`,
       cause,
     },
   );
@@ -118,6 +118,6 @@ export function formatSettings({
   srvName,
 }: Omit<SignedTokenSettings, "size">): string[] {
   return Object.entries({ label, domain, "client-port": clientPort, "srv-name": srvName }).flatMap(
-    ([name, value]) => (value === undefined ? [] : `--${name} ${quoteForShell(String(value))}`),
+    ([name, value]) => (value === undefined ? [] : `--${name} ${quoteForShell(value)}`),
   );
 }

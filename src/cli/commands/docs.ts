@@ -2,8 +2,10 @@
  * `quorate docs`: prints the installed documentation. Messages refer to pages with this command instead of a path,
  * because the command also works in a container, and on a different machine from the one that wrote the message.
  */
+
 import { UsageError } from "#lib/errors.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { getDocuments, resolveLink, toPageName } from "#net/web/documents.ts";
 import { CALLOUT_MARKER, parseOutline } from "#net/web/outline.ts";
 import { defineCommand, printHelp } from "../support/command.ts";
@@ -71,9 +73,8 @@ function withCommands(markdown: string, page: string): string {
       /!?\[([^\]]+)\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g,
       (_link, text: string, file: string, anchor: string) => {
         const target = file === "" ? page : toPageName(resolveLink(page, file));
-        return getDocuments().has(target)
-          ? `${text} (\`${`quorate docs ${target} ${anchor}`.trim()}\`)`
-          : text;
+        const quotedPlace = [target, anchor].filter(Boolean).map(quoteForShell).join(" ");
+        return getDocuments().has(target) ? `${text} (\`quorate docs ${quotedPlace}\`)` : text;
       },
     );
 }

@@ -1,4 +1,5 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
+
 import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { chooseTls } from "#cli/doctor/choose-tls.ts";
 import { diagnose } from "#cli/doctor/diagnose.ts";
@@ -20,6 +21,7 @@ import { UsageError } from "#lib/errors.ts";
 import { boolean, duration, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { TlsFiles } from "#net/pki/tls.ts";
 import { defineCommand } from "../support/command.ts";
 import { chooseServiceAddress, InstalledService } from "../support/installed-service.ts";
@@ -173,7 +175,7 @@ function inspectServiceUnit({ name, origin, argv, environment, findings }: Servi
         : error(
             "flags_refused",
             hideSecrets(`the service cannot start with these settings: ${message}`),
-            `correct that setting, and run \`systemctl restart ${name}\`; \`quorate serve --help\` lists all settings`,
+            `correct that setting, and run \`systemctl restart ${quoteForShell(name)}\`; \`quorate serve --help\` lists all settings`,
           );
     return { section: { ...section, findings: [...findings, finding] } };
   }

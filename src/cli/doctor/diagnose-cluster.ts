@@ -13,6 +13,7 @@ import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
 import { looksLikeJoinUrl } from "#etcd-core/config/agent-only.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import type { ClientTls, TlsFiles } from "#net/pki/tls.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
@@ -364,7 +365,7 @@ function assessIdentity(
     error(
       "peer_url_changed",
       `the cluster expects ${config.name} at ${recorded}, but the member advertises ${advertised}`,
-      `restore the old URL, or run \`etcdctl member update ${formatId(member.id)} --peer-urls=${advertised}\` while the cluster has a quorum`,
+      `restore the old URL, or run \`etcdctl member update ${quoteForShell(formatId(member.id))} --peer-urls=${quoteForShell(advertised)}\` while the cluster has a quorum`,
     ),
   ];
 }

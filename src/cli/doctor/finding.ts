@@ -4,6 +4,7 @@ import type { Finding as HealthFinding } from "#discovery-api/health/finding.ts"
 import type { Verdict } from "#discovery-api/health/judge-cluster.ts";
 import type { Problem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { FindingCode } from "./finding-code.ts";
 
 export interface Finding {
@@ -83,7 +84,7 @@ export function sortFindings(findings: readonly Finding[]): readonly Finding[] {
 /** Advice for a data directory that belongs to an earlier cluster. */
 export const adviseMovingData = (dataDir: string): string => {
   const member = `${dataDir.replace(/\/+$/, "")}/member`;
-  return `if you no longer need the data, stop the member, run \`mv ${member} ${member}.old\` (also move any --wal-dir), and restart it`;
+  return `if you no longer need the data, stop the member, run \`mv ${quoteForShell(member)} ${quoteForShell(member)}.old\` (also move any --wal-dir), and restart it`;
 };
 
 /** Returns a phrase such as `2 of 3 members answer` or `the only member answers`. */

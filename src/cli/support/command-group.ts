@@ -1,8 +1,10 @@
 /** Commands that have subcommands. */
+
 import { UsageError } from "#lib/errors.ts";
 import { mergeFlagGroups } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { type Command, expandHelp, needsHelp, printHelp } from "./command.ts";
 import { formatManual, type Manual, type ManualEntry } from "./manual.ts";
 
@@ -23,13 +25,14 @@ export function defineCommandGroup(
       const [first, ...rest] = expandHelp(argv);
       if (needsHelp(first))
         return printHelp(
-          formatManual(manual, `Run \`quorate help ${name} COMMAND\` for a command's flags.`),
+          formatManual(manual, `Run \`quorate help ${quoteForShell(name)} COMMAND\` for a command's flags.`),
           first === undefined,
         );
       const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
       if (entry !== undefined) return entry.run(rest, unknown);
       const advice =
-        suggestName("", first, Object.keys(entries)) ?? `\`quorate ${name} --help\` lists the commands`;
+        suggestName("", first, Object.keys(entries)) ??
+        `\`quorate ${quoteForShell(name)} --help\` lists the commands`;
       throw new UsageError(`unknown command ${JSON.stringify(first)}`, { advice });
     },
   };

@@ -3,6 +3,7 @@
 import { CTL_COMMANDS } from "#cli/ctl/commands.ts";
 import { UsageError } from "#lib/errors.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 
 const START =
   "use `quorate up` for a local cluster, `quorate serve` for the service, or `quorate node` for a member";
@@ -30,7 +31,9 @@ const POINTERS: ReadonlyMap<string, string> = new Map([
 ]);
 
 export function createUnknownCommandError(word: string, known: readonly string[]): UsageError {
-  const pointer = Object.hasOwn(CTL_COMMANDS, word) ? `use \`quorate ctl ${word}\`` : POINTERS.get(word);
+  const pointer = Object.hasOwn(CTL_COMMANDS, word)
+    ? `use \`quorate ctl ${quoteForShell(word)}\``
+    : POINTERS.get(word);
   // A misplaced flag is no misspelt command, although `--size` is close to `resize`.
   const hint = pointer ?? (word.startsWith("-") ? undefined : suggestName("", word, known));
   return new UsageError(`unknown command ${JSON.stringify(word)}`, {

@@ -47,7 +47,8 @@ const COMMANDS = {
     restart: "restart the member",
     forceRestart: "restart the member",
     replace: "see `quorate docs bootstrap/members replace-a-failed-member`",
-    remove: ({ id }: MemberFacts) => `run \`etcdctl member remove ${id}\`, and add a new member`,
+    remove: ({ id }: MemberFacts) =>
+      `run \`etcdctl member remove ${quoteForShell(id)}\`, and add a new member`,
     recover: "recover the cluster as described in `quorate docs cluster/lost-quorum`",
   },
 } as const;
@@ -181,7 +182,7 @@ function explainSilence(member: JudgedMember, situation: Situation): Cause {
     return {
       code: "member_unstarted",
       predicate: `has never started at ${addedAt}${isLearner ? "" : ", but already counts toward the quorum"}`,
-      advice: `start it with the settings that it was added with${hasQuorum ? `, or run \`etcdctl member remove ${id}\`` : ""}`,
+      advice: `start it with the settings that it was added with${hasQuorum ? `, or run \`etcdctl member remove ${quoteForShell(id)}\`` : ""}`,
     };
   const predicate = silence === undefined ? "is unreachable" : `is unreachable (${silence})`;
   const advice = `check the machine and the network, and ${commands.start}`;

@@ -1,5 +1,7 @@
 /** The findings about databases that are nearly full, and about the alarms that block writes. Pure. */
+
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { ClusterFacts, DatabaseFacts, MemberFacts } from "./facts.ts";
 import { createFinding, describeMachines, type Finding } from "./finding.ts";
 import { QUOTA_SHARES } from "./thresholds.ts";
@@ -75,7 +77,7 @@ function adviseFull(members: readonly MemberFacts[]): string {
     : `then run ${DEFRAGMENT} and \`quorate ctl alarm disarm\``;
   if (compactRevision >= revision)
     return `no history is left to compact, so delete keys that you do not need and check again, or ${adviseRaise(managesSpace)}; ${finish}`;
-  const ways = `${adviseRaise(managesSpace)}, or discard the history of all keys with \`quorate ctl compaction ${revision}\`; ${finish}`;
+  const ways = `${adviseRaise(managesSpace)}, or discard the history of all keys with \`quorate ctl compaction ${quoteForShell(revision)}\`; ${finish}`;
   return managesSpace
     ? `the agents free the history that is older than etcd's --auto-compaction-retention; if that is too little or takes too long, ${ways}`
     : ways;
@@ -88,6 +90,6 @@ function adviseStraggler({ id, name, isLearner, database }: MemberFacts, leader:
     return `${subject}, so raise its --quota-backend-bytes to that of the others${finish}`;
   if (database?.lacksRoomForCopy)
     return `${subject}, so free some space on its disk for a defragmentation${finish}`;
-  const promotion = isLearner ? `\`quorate ctl member promote ${id}\` and ` : "";
+  const promotion = isLearner ? `\`quorate ctl member promote ${quoteForShell(id)}\` and ` : "";
   return `${subject}; if this lasts, run ${promotion}${DEFRAGMENT}${finish}`;
 }

@@ -25,6 +25,7 @@ import { MSG } from "#lib/log/log-messages.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { Metrics } from "#lib/metrics.ts";
 import { Networks } from "#lib/networks.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { divideConnectionLimit } from "#net/server/connection-limit.ts";
 import { describePortInUse } from "#net/server/port-in-use.ts";
 import { isOutage } from "../registry/store.ts";
@@ -386,7 +387,7 @@ function warnAboutWildcards(bound: readonly HostPort[], logger: Logger): void {
       .map(({ address }) => joinHostPort(address, port));
     if (own.length < 2) continue;
     logger.warn(
-      { instead: own.map((address) => `--listen-dns ${address}`).join(" ") },
+      { instead: own.map((address) => `--listen-dns ${quoteForShell(address)}`).join(" ") },
       "this machine has several addresses, and UDP responses may come from the wrong one; list each address in --listen-dns",
     );
   }

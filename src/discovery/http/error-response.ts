@@ -1,6 +1,8 @@
 /** Turns errors into responses: etcd's JSON wherever etcd may be the client, and otherwise plain text or a page. */
+
 import type { ErrorHandler } from "hono";
 import { RefusedError } from "#lib/errors.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { describeForClient } from "../registry/store.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
 import { formatNewTokenCommand, RetryLaterError, TokenGoneError } from "../rules/rejection.ts";
@@ -88,7 +90,7 @@ function adviseOnMissingToken({ urls }: HttpServices, c: HttpContext, error: Tok
   if (!isCustom || error.code !== "token_unknown")
     return error.formatWithAdvice(baseUrl, isSignedToken(token));
   const path = KEYS_ROOT + token.split("/").map(encodeURIComponent).join("/");
-  const create = `create it: curl -X PUT ${baseUrl}${path}/_config/size -d value=3`;
+  const create = `create it: curl -X PUT ${quoteForShell(`${baseUrl}${path}/_config/size`)} -d value=3`;
   return `this custom token does not exist or has expired; ${TokenGoneError.formatAdvice(baseUrl, create)}`;
 }
 

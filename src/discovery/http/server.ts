@@ -15,6 +15,7 @@ import { withoutZone } from "#lib/ipv6-zone.ts";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { type ClientSlots, PerClientLimit } from "#lib/limits/per-client-limit.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { ServerTls } from "#net/pki/tls.ts";
 import { divideConnectionLimit, warnIfConnectionLimitLow } from "#net/server/connection-limit.ts";
 import {
@@ -113,7 +114,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
         address: { host, port },
         // An IPv6 address that is listed with the same port could not be bound otherwise.
         ipv4Only: options.listen.some((other) => other.port === port && other.host.includes(":")),
-        namedBy: `--listen-http ${scheme}://${joinHostPort(host, port)}`,
+        namedBy: `--listen-http ${quoteForShell(`${scheme}://${joinHostPort(host, port)}`)}`,
         plain: !secure,
         tls: secure ? must(options.tls, () => "an https address without certificate files") : undefined,
         onRequest: redirects ? redirect : respond,

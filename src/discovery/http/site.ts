@@ -1,6 +1,8 @@
 /** The routes that describe the service: its home page, its documentation, and the files for browsers and crawlers. */
+
 import { Hono } from "hono";
 import { parseJsonObject } from "#lib/json-object.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { VERSION } from "#lib/version.ts";
 import { findAsset, readAssets } from "#net/web/assets.ts";
 import { limitWaiting } from "#net/web/limit-waiting.ts";
@@ -63,7 +65,7 @@ GET /health         check that registrations can be stored
 ${privateMetrics ? "" : "GET /metrics        Prometheus metrics\n"}GET /openapi.json   describe the whole API
 
 Start each member with one of:
-  etcd --discovery ${baseUrl}/TOKEN   (etcd 3.5 and older)
+  etcd --discovery ${quoteForShell(baseUrl)}/TOKEN   (etcd 3.5 and older)
   etcd ${listTokenFlags("TOKEN", baseUrl).join(" ")}   (etcd 3.6 and newer)
 
 etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token.

@@ -1,6 +1,8 @@
 /** The errors with which the service rejects a request. Pure. */
+
 import type { RejectionCode } from "#lib/error-codes.ts";
 import { type AdviceOptions, RefusedError } from "#lib/errors.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 
 /** A temporary rejection. The client may repeat the request later. */
 export class RetryLaterError extends RefusedError {
@@ -28,7 +30,7 @@ export class TokenGoneError extends RefusedError {
 }
 
 export function formatNewTokenCommand(baseUrl: string): string {
-  return `curl "${baseUrl}/new?size=3"`;
+  return `curl ${quoteForShell(`${baseUrl}/new?size=3`)}`;
 }
 
 /** Throws a RefusedError. The problem must name the offending value. */

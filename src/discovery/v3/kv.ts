@@ -14,6 +14,7 @@ import type { ServerCall } from "#etcd-api/server/service.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import type { Slot } from "#lib/limits/fair-slots.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { parseAuthorizationKey } from "../access/access.ts";
 import type { MemberId, Token, TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken, requireOpen } from "../rules/cluster-rules.ts";
@@ -193,7 +194,7 @@ function rejectMissing(token: Token, found: Exclude<TokenLookup, { type: "live" 
   const lastPart = name.slice(name.lastIndexOf("/") + 1);
   if (/^https?:\//.test(name) && isMintedToken(lastPart)) {
     return rejectRequest("token_unknown", "expected a token, not a discovery URL", {
-      advice: `use --discovery-token ${lastPart}`,
+      advice: `use --discovery-token ${quoteForShell(lastPart)}`,
     });
   }
   // `/new` cannot create a custom token, so that case needs different advice.
@@ -202,7 +203,7 @@ function rejectMissing(token: Token, found: Exclude<TokenLookup, { type: "live" 
     : rejectRequest("token_unknown", "this custom token does not exist or has expired", {
         advice: TokenGoneError.formatAdvice(
           url,
-          `create it: etcdctl put /_etcd/registry/${name}/_config/size 3`,
+          `create it: etcdctl put /_etcd/registry/${quoteForShell(name)}/_config/size 3`,
         ),
       });
 }

@@ -59,9 +59,9 @@ function tryAccess(root: string, path: string, use: (isFolder: boolean) => unkno
 function adviseChown(user: string, root: string, path: string): string {
   const realRoot = realpathSync(root);
   const realPath = realpathSync(path);
-  const target = quoteForShell(realPath.startsWith(realRoot + sep) ? realRoot : realPath);
+  const quotedTarget = quoteForShell(realPath.startsWith(realRoot + sep) ? realRoot : realPath);
   return (
-    `if nothing else uses ${target}, run \`sudo chown -R ${quoteForShell(user)} ${target}\` and start again; ` +
+    `if nothing else uses ${quotedTarget}, run \`sudo chown -R ${quoteForShell(user)} ${quotedTarget}\` and start again; ` +
     "otherwise, give the data a directory of its own"
   );
 }

@@ -3,10 +3,12 @@
  * `NAME.key` for each issued certificate. An existing CA can be copied there. An intermediate CA is followed by its
  * issuers in `ca.pem`.
  */
+
 import { generateKeyPairSync, type KeyObject, X509Certificate } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import {
   type CertificateRequest,
   issueCertificate,
@@ -262,7 +264,7 @@ function computeValidityWithinCa(
       "authority_expired",
       `the CA in ${caFile} expired on ${formatUtcDay(validToDate)}`,
       {
-        advice: `run \`quorate pki renew ${caFile}\`, then copy ca.pem to all members and clients`,
+        advice: `run \`quorate pki renew ${quoteForShell(caFile)}\`, then copy ca.pem to all members and clients`,
       },
     );
   }

@@ -3,6 +3,7 @@
 import type { X509Certificate } from "node:crypto";
 import { toLegacyCertificate } from "#lib/node-tls.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { CertificateFaultCode } from "./certificate-fault-code.ts";
 import { listCertificateNames, matchesHost } from "./certificate-names.ts";
 import { EXPIRES_SOON_DAYS } from "./expiry.ts";
@@ -85,7 +86,7 @@ function getNameAdvice(host: string): string {
   const domain = /^[0-9a-f]{12,16}(?:-client)?\.([\w.-]+?)\.?$/.exec(host)?.[1];
   return domain === undefined
     ? `create a certificate with ${host} in --hosts, or use a URL that matches the certificate`
-    : `create a certificate for ${domain} and *.${domain}: add \`--discovery-srv ${domain}\` to \`quorate pki server\` and \`quorate pki peer\``;
+    : `create a certificate for ${domain} and *.${domain}: add \`--discovery-srv ${quoteForShell(domain)}\` to \`quorate pki server\` and \`quorate pki peer\``;
 }
 
 function* findDateFaults(certificate: X509Certificate, now: Date): Generator<CertificateFault> {

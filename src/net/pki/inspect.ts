@@ -1,7 +1,9 @@
 /** Describes the certificates in a file, and checks them against the key, CA and revocation list in the same folder. */
+
 import type { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { getAuthorityFiles, isRevoked, isSelfSigned, listRevocationFiles } from "./authority.ts";
 import {
   type CertificateFault,
@@ -69,7 +71,7 @@ function* findKeyFaults(file: string, certificate: X509Certificate): Generator<C
     yield {
       code: "key_readable",
       what: `has a world-readable key (${keyFile}, mode ${mode.toString(8)})`,
-      fix: `chmod 600 ${keyFile}`,
+      fix: `chmod 600 ${quoteForShell(keyFile)}`,
     };
   }
   // An unreadable key probably belongs to another user, which is fine.

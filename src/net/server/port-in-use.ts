@@ -1,5 +1,7 @@
 /** Explains EADDRINUSE. Pure. */
+
 import type { Problem } from "#lib/errors.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 
 const ETCD = "an etcd that the system started (`systemctl status etcd`), or another quorate";
 const WEB_SERVER = "a web server such as nginx";
@@ -19,6 +21,6 @@ export function describePortInUse(port: number, flag: string): Problem {
   const holder = USUAL_HOLDERS[port] ?? "another quorate, such as `npm start` or `npm run up`";
   return {
     problem: `the port is in use, probably by ${holder}`,
-    advice: `stop that program (\`sudo ss -ltunp 'sport = :${port}'\` names it), or choose another port with ${flag}`,
+    advice: `stop that program (\`sudo ss -ltunp ${quoteForShell(`sport = :${port}`)}\` names it), or choose another port with ${flag}`,
   };
 }

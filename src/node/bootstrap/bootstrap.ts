@@ -25,6 +25,7 @@ import { openRegistrationMark, removeRegistrationMark } from "#etcd-core/data-di
 import { foundCluster } from "#etcd-core/members/founding.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls, parseStaticCluster } from "./cluster-checks.ts";
@@ -275,7 +276,7 @@ export async function checkNotFounded(
     throw new RefusedError("already_bootstrapped", `member ${id} has already been bootstrapped`, {
       advice:
         `${url} knows it as ${JSON.stringify(known.name)}. Check --data-dir. If the data is lost, run ` +
-        `\`etcdctl member remove ${id}\`, \`etcdctl member add\`, and start with ` +
+        `\`etcdctl member remove ${quoteForShell(id)}\`, \`etcdctl member add\`, and start with ` +
         "--initial-cluster-state=existing",
     });
   }
@@ -287,7 +288,7 @@ export async function checkNotFounded(
   if (running === undefined) return;
   const add = running.members.some(isSelf)
     ? ""
-    : `run \`etcdctl member add ${name} --peer-urls=${ownUrls.join(",")}\`, `;
+    : `run \`etcdctl member add ${quoteForShell(name)} --peer-urls=${quoteForShell(ownUrls.join(","))}\`, `;
   throw new RefusedError(
     "srv_cluster_running",
     `this member would found a second cluster under ${discoverySrv}, because ${running.url} already belongs to cluster ${formatId(running.clusterId)}`,

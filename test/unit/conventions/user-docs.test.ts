@@ -77,6 +77,19 @@ test("every command can be pasted from the Markdown: none has a `>` prompt, or a
   expect(blocks.filter((block) => /^ *>(?: |$)|\S +# /m.test(block))).toEqual([]);
 });
 
+test("commands put their variables in double quotes, because an empty one would vanish, and a space would split one", () => {
+  const commands = [...userDocs, "deploy/helm/quorate/README.md"].flatMap((file) => {
+    const text = read(file).replaceAll(/<!--[^]*?-->/g, "");
+    const blocks = text.match(/^ *```(?:console|sh)\b[^]*?^ *```/gm) ?? [];
+    const inline = text.match(/(?<=`)(?:quorate|curl|dig|etcd\w*) [^`\n]+(?=`)/g) ?? [];
+    return [...blocks, ...inline].flatMap((block) => block.split("\n")).map((line) => `${file}: ${line}`);
+  });
+  // The shell does not split the value of an assignment. Lower-case variables count through a list on the same page.
+  const safe = /"\$\([^)]*\)"|"[^"]*"|'[^']*'|(?<!-[de] )(?<= )\w+=(?!\$\()\S*/g;
+  expect(commands.length).toBeGreaterThan(500);
+  expect(commands.filter((line) => /\$\{?[A-Z]/.test(line.replaceAll(safe, "")))).toEqual([]);
+});
+
 test("the user docs name no tests but the examples", () => {
   const named = userDocs.flatMap((file) =>
     [

@@ -21,6 +21,7 @@ import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toTemporaryPath, writeFileDurably } from "#lib/files/write-file.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { NamedBackup } from "../backup-store.ts";
 import { GUESSED, readEvents, readRecords, type WatchEvent } from "./piece-format.ts";
 import type { PieceStore } from "./piece-store.ts";
@@ -150,7 +151,9 @@ function rewind(database: BboltDatabase, revision: number): History {
     throw new RefusedError(
       "backup_missing",
       `no piece has revision ${revision}, and the next full backup is compacted up to revision ${compacted}`,
-      { advice: `use --revision ${compacted}, or an earlier revision from \`quorate backup list\`` },
+      {
+        advice: `use --revision ${quoteForShell(compacted)}, or an earlier revision from \`quorate backup list\``,
+      },
     );
   function* listRevisions(): Generator<BboltItem> {
     for (const item of database.items("key")) if (decodeRevisionKey(item.key).main <= revision) yield item;

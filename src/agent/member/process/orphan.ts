@@ -13,6 +13,7 @@ import { lockFile } from "#etcd-core/data-dir/data-dir-lock.ts";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { getAgentFolder, getAgentLockPath } from "../data/data-location.ts";
 
 const FILE = "member.pid";
@@ -56,7 +57,7 @@ export async function stopOrphan(folder: string, logger: Logger): Promise<void> 
     "data_dir_in_use",
     `cannot stop process ${orphan.pid}, which an earlier agent started`,
     {
-      advice: `run \`sudo kill -9 ${orphan.pid}\`, and start again`,
+      advice: `run \`sudo kill -9 ${quoteForShell(orphan.pid)}\`, and start again`,
     },
   );
 }

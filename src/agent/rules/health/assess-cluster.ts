@@ -15,6 +15,7 @@ import { SIDES } from "#discovery-api/signed/protection.ts";
 import { toProblem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { isLagging } from "../backups/pieces.ts";
 import { areBackupsForgotten, toMemberBackups } from "../backups/summarize-backups.ts";
 import { listAgentAddresses } from "../contact.ts";
@@ -244,7 +245,8 @@ function checkSplit({ machines, clusterId }: ClusterStatus): Finding | undefined
   const sides = uniqueBy([...own, ...serving], ({ data }) => String(data?.clusterId));
   const places = sides.map(({ name, data }) => `${name} is in cluster ${data?.clusterId}`);
   const commands = sides.map(
-    (machine) => `\`quorate recover --from ${nameSource({ machine, data: machine.data }, machines)}\``,
+    (machine) =>
+      `\`quorate recover --from ${quoteForShell(nameSource({ machine, data: machine.data }, machines))}\``,
   );
   return createFinding(
     "split",
@@ -363,7 +365,7 @@ function checkFormerMember(machine: AnsweringMachine, view: ClusterStatus): Caus
 function checkLostWrites(machine: AnsweringMachine, { machines }: ClusterStatus): readonly Cause[] {
   const lost = listData(machine).filter(({ hasLostWrites }) => hasLostWrites);
   return lost.map((data) => {
-    const command = `\`quorate recover --from ${nameSource({ machine, data }, machines)}\``;
+    const command = `\`quorate recover --from ${quoteForShell(nameSource({ machine, data }, machines))}\``;
     const otherwise =
       data.folder === undefined
         ? "the machine moves it aside when it joins"

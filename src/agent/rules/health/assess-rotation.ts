@@ -145,8 +145,8 @@ function checkCommand(holding: Holding): readonly Finding[] {
 function checkMachines(holders: Holders): readonly Finding[] {
   const report = (holding: Holding, code: HealthCode, predicate: string): readonly Finding[] => {
     // An agent that shares no secret with the others cannot ask them for its turn.
-    const flags = code === "secret_missing" ? "--force --name NAME" : "--name NAME";
-    const advice = `give each such machine ${BOTH_JOIN_URLS}, and run \`quorate restart ${flags}\``;
+    const quotedFlags = code === "secret_missing" ? "--force --name NAME" : "--name NAME";
+    const advice = `give each such machine ${BOTH_JOIN_URLS}, and run \`quorate restart ${quotedFlags}\``;
     return findCauses(holders[holding] ?? [], () => ({ code, predicate, advice }));
   };
   const mistakes = [

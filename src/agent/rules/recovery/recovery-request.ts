@@ -1,4 +1,5 @@
 /** The options of `quorate recover` and `quorate restore`, and the order that the chosen machine receives. Pure. */
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { Reach } from "../backups/pieces.ts";
 import type { Contact } from "../contact.ts";
 import type { ClusterMembers } from "../machine-status.ts";
@@ -85,7 +86,7 @@ export function formatCommand({
   revision,
   origin,
 }: Pick<RecoveryRequest, "from" | "time" | "revision" | "origin">): string {
-  if (time === undefined) return from === undefined ? "recover" : `recover --from ${from}`;
+  if (time === undefined) return from === undefined ? "recover" : `recover --from ${quoteForShell(from)}`;
   // Leave out the values of these flags. They are private, and this text is not.
   const cluster = origin?.keys === undefined ? "" : " --from-cluster …";
   const location = origin?.location === undefined ? "" : " --backup-from …";
@@ -94,7 +95,7 @@ export function formatCommand({
 
 /** Formats a target as a command's flag. @param flag That command's flag for a time. */
 export function formatTarget({ time, revision }: RestoreTarget, flag: string): string {
-  if (revision !== undefined) return `--revision ${revision}`;
+  if (revision !== undefined) return `--revision ${quoteForShell(revision)}`;
   return `${flag} ${time === "latest" ? time : formatTime(time)}`;
 }
 

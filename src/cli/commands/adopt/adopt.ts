@@ -15,6 +15,7 @@ import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { ADOPT_FLAGS, type AdoptValues } from "./adopt-flags.ts";
 import { checkDomainIsUnused, describeNeededNames } from "./member-names.ts";
@@ -169,7 +170,7 @@ function printWarnings({ members }: ReportContent): void {
 function listWarnings({ id, name, peerUrls, clientUrls }: ReportedMember): readonly string[] {
   if (name === "") return [`member ${id} was added, but has never started; start it, or remove it`];
   const kinds = [
-    [peerUrls, `\`etcdctl member update ${id} --peer-urls URL\``],
+    [peerUrls, `\`etcdctl member update ${quoteForShell(id)} --peer-urls URL\``],
     [clientUrls, "its --advertise-client-urls"],
   ] as const;
   return kinds

@@ -8,6 +8,7 @@ import { UsageError } from "#lib/errors.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import { duration, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { type Authority, getKeyPairFiles, issuePair, openAuthority } from "#net/pki/authority.ts";
 import { formatUtcDay } from "#net/pki/certificate-faults.ts";
 import type { KeyPairFiles } from "#net/pki/key-pair.ts";
@@ -27,7 +28,7 @@ interface CertificateKind {
 }
 
 const listCrlFlag = (name: string, { crlFile }: Authority): readonly string[] =>
-  existsSync(crlFile) ? [`${name}=${crlFile}`] : [];
+  existsSync(crlFile) ? [`${name}=${quoteForShell(crlFile)}`] : [];
 
 const SERVER: CertificateKind = {
   name: "server",
@@ -42,10 +43,10 @@ Give it only --cert-file and --key-file if members use --discovery, which sends 
   usages: ["server", "client"],
   hosts: ["localhost", "127.0.0.1", "::1"],
   flags: ({ certFile, keyFile }, authority) => [
-    `--cert-file=${certFile}`,
-    `--key-file=${keyFile}`,
+    `--cert-file=${quoteForShell(certFile)}`,
+    `--key-file=${quoteForShell(keyFile)}`,
     "--client-cert-auth",
-    `--trusted-ca-file=${authority.caFile}`,
+    `--trusted-ca-file=${quoteForShell(authority.caFile)}`,
     ...listCrlFlag("--client-crl-file", authority),
   ],
 };
@@ -62,10 +63,10 @@ For a member of a DNS token that is listed with its IP address, --name and --dis
   usages: ["server", "client"],
   hosts: [],
   flags: ({ certFile, keyFile }, authority) => [
-    `--peer-cert-file=${certFile}`,
-    `--peer-key-file=${keyFile}`,
+    `--peer-cert-file=${quoteForShell(certFile)}`,
+    `--peer-key-file=${quoteForShell(keyFile)}`,
     "--peer-client-cert-auth",
-    `--peer-trusted-ca-file=${authority.caFile}`,
+    `--peer-trusted-ca-file=${quoteForShell(authority.caFile)}`,
     ...listCrlFlag("--peer-crl-file", authority),
   ],
 };
@@ -78,9 +79,9 @@ const CLIENT: CertificateKind = {
   usages: ["client"],
   hosts: [],
   flags: ({ certFile, keyFile }, { caFile }) => [
-    `--cacert=${caFile}`,
-    `--cert=${certFile}`,
-    `--key=${keyFile}`,
+    `--cacert=${quoteForShell(caFile)}`,
+    `--cert=${quoteForShell(certFile)}`,
+    `--key=${quoteForShell(keyFile)}`,
   ],
 };
 
@@ -133,7 +134,7 @@ Prints the flags that make ${kind === "client" ? "etcdctl or quorate ctl" : "etc
 
 ${explanation}`,
     examples: [
-      `quorate pki ${kind} --name ${needsHosts ? "infra1 --hosts infra1.example.com,10.0.1.11" : "root"}`,
+      `quorate pki ${quoteForShell(kind)} --name ${needsHosts ? "infra1 --hosts infra1.example.com,10.0.1.11" : "root"}`,
     ],
     async run({ hosts, discoverySrv, name: given, validity, dir }) {
       const name = given === "" ? (hosts[0] ?? "") : given;

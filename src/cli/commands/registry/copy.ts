@@ -1,4 +1,5 @@
 /** `quorate registry copy`: moves the discovery service's registry between stores, and restores backups. */
+
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { defineCommand, printNote } from "#cli/support/command.ts";
@@ -18,6 +19,7 @@ import {
 } from "#discovery/registry/sqlite/service-files.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { openLiveLines } from "#lib/terminal/live-lines.ts";
 import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
@@ -82,7 +84,7 @@ export const copy = defineCommand({
       });
     if ("file" in source && source.file.endsWith(".backup"))
       throw new UsageError(`${from} is an encrypted backup`, {
-        advice: `decrypt it with \`quorate registry backup --backup-from ${dirname(from)} --secret-file FILE registry.db\`, and copy registry.db`,
+        advice: `decrypt it with \`quorate registry backup --backup-from ${quoteForShell(dirname(from))} --secret-file FILE registry.db\`, and copy registry.db`,
       });
     if ("file" in target && keysTo !== "") throw new UsageError("--keys-to needs an etcd cluster in --to");
     const files = "file" in source ? readPackedFiles(source.file) : [];

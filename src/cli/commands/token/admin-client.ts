@@ -1,4 +1,5 @@
 /** The flags, the client and the output that the operator's token commands share. */
+
 import {
   createServiceClient,
   findInstalledService,
@@ -9,6 +10,7 @@ import {
 import type { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 
 export const COMMON_FLAGS = {
@@ -38,7 +40,7 @@ export function chooseClient(
   if (values.accessKeyFile === "" || server === values.server)
     return createServiceClient({ ...values, server });
   throw new UsageError("the key in --access-key-file is only sent to --server", {
-    advice: `if it is a key for that service, add --server ${server}`,
+    advice: `if it is a key for that service, add --server ${quoteForShell(server)}`,
   });
 }
 

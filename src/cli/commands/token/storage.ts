@@ -114,10 +114,10 @@ tombstone either, so a running cluster creates its signed token again with its n
     ]);
     const heads = ["NETWORK", "TOKENS", "TOMBSTONES", "PROTECTED", "STORAGE"];
     const amount = `${plural(total.tokens, "token")} and ${plural(total.tombstones, "tombstone")} (${formatBinarySize(total.bytes)})`;
-    const listFlag = silentFor === undefined ? "" : " --state silent";
+    const quotedFilter = silentFor === undefined ? "" : " --state silent";
     const summary = yes
       ? `Deleted ${amount}`
-      : `This would delete ${amount}. A purge cannot be undone, because it keeps no copy.\nCheck the tokens first with \`quorate token list${listFlag}\`. To delete them, add --yes`;
+      : `This would delete ${amount}. A purge cannot be undone, because it keeps no copy.\nCheck the tokens first with \`quorate token list${quotedFilter}\`. To delete them, add --yes`;
     print(
       values,
       counts,

@@ -15,6 +15,7 @@ import type { TokenSummary } from "#discovery-api/messages/admin-api.ts";
 import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
 import { removeMember, restore, setMember, setMembers, zone } from "./members.ts";
@@ -202,10 +203,10 @@ function findToken(flags: JoinUrlFlags): string {
 }
 
 function buildManual(name: string, summary: string, example: string): Omit<Manual, "flags"> {
-  const usage = `quorate token ${name}${name === "list" ? "" : " [HASH|TOKEN|URL]"} [FLAGS]`;
+  const usage = `quorate token ${quoteForShell(name)}${name === "list" ? "" : " [HASH|TOKEN|URL]"} [FLAGS]`;
   return {
     help: `quorate token ${name}: ${summary}\n\nUsage: ${usage}\n`,
-    examples: [`quorate token ${name} ${example} --access-key-file admin.key`],
+    examples: [`quorate token ${quoteForShell(name)} ${example} --access-key-file admin.key`],
     argumentWords: [],
   };
 }

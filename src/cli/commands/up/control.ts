@@ -1,8 +1,10 @@
 /** `quorate up kill` and its relatives, which control a running `quorate up` from a second terminal. */
+
 import { type Command, defineCommand } from "#cli/support/command.ts";
 import { rejectEmpty } from "#discovery-api/signed/secret-flags.ts";
 import { UsageError } from "#lib/errors.ts";
 import { text, withoutVariable } from "#lib/flags/flags.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { type ControlAction, locateFolder, sendControlRequest } from "#local-cluster/control-socket.ts";
 
 export const CONTROL_COMMANDS = {
@@ -27,7 +29,7 @@ function defineControlCommand(action: ControlAction, summary: string, example: s
   return defineCommand({
     flags: { Cluster: { "data-dir": withoutVariable({ ...folderFlag, parse: rejectEmpty }) } },
     help: `quorate up ${action}: ${summary}\n\nUsage: quorate up ${action} NAME [--data-dir DIR]\n`,
-    examples: [`quorate up ${action} ${example}`],
+    examples: [`quorate up ${quoteForShell(action)} ${example}`],
     argumentsMax: 1,
     argumentWords: ["leader"],
     async run({ dataDir }, [name = ""]) {

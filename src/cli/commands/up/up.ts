@@ -327,14 +327,13 @@ async function runForProgram(run: Run): Promise<number> {
 async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number> {
   const { cluster, folder } = run;
   const screen = await openLiveLines(process.stdout);
-  const quorate = findProgram("quorate") === undefined ? quoteForShell(shortenPath(LAUNCHER)) : "quorate";
-  const path = quoteForShell(folder.path);
-  const data = isDefaultFolder ? "" : ` --data-dir ${path}`;
+  const command = findProgram("quorate") === undefined ? quoteForShell(shortenPath(LAUNCHER)) : "quorate";
+  const quotedFlag = isDefaultFolder ? "" : ` --data-dir ${quoteForShell(folder.path)}`;
   const began = performance.now();
   screen.note(formatSummary(cluster.plan, folder));
   const showCluster = (): Promise<void> => {
     const seconds = ((performance.now() - began) / 1000).toFixed(1);
-    const hints = listHints(run, quorate, data);
+    const hints = listHints(run, command, quotedFlag);
     const keyboard = bindKeys(run, screen);
     return show(run, screen, [`up after ${seconds} s`, ...hints], keyboard).finally(() =>
       keyboard?.release(),
@@ -344,7 +343,7 @@ async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number>
   screen.note(
     folder.isRemoved
       ? `stopped; removed ${existsSync(folder.path) ? "the cluster's files from " : ""}${folder.path}`
-      : `stopped; restart this cluster with \`${quorate} up${data}\`, or delete it with \`rm -r ${path}\``,
+      : `stopped; restart this cluster with \`${command} up${quotedFlag}\`, or delete it with \`rm -r ${quoteForShell(folder.path)}\``,
   );
   return 0;
 }

@@ -14,6 +14,7 @@ import { boolean, type FlagValues, integer, text, toVariableName } from "#lib/fl
 import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
 import { resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import {
@@ -89,7 +90,7 @@ export const snapshotRestore = command({
       throw new CtlError(
         ExitCode.error,
         `wal-dir ${JSON.stringify(walDir)} is the root of a volume`,
-        `use a folder inside it, such as --wal-dir=${join(walDir, "wal")}, for the restore and for the member`,
+        `use a folder inside it, such as --wal-dir=${quoteForShell(join(walDir, "wal"))}, for the restore and for the member`,
       );
     if (!skipHashCheck) await checkSnapshotHash(path);
     // Hashing a large file takes long enough for a service manager to start the member in the meantime.
@@ -98,7 +99,8 @@ export const snapshotRestore = command({
     try {
       const revision = await restoreMember({ path, founded, name, dataDir, walDir, bumpTo });
       write(`restored ${path} as member ${name} in ${dataDir}, at revision ${revision}\n`);
-      if (flags.walDir !== "") process.stderr.write(`hint: start the member with --wal-dir=${walDir}\n`);
+      if (flags.walDir !== "")
+        process.stderr.write(`hint: start the member with --wal-dir=${quoteForShell(walDir)}\n`);
     } catch (error) {
       for (const each of created) rmSync(each, { recursive: true, force: true });
       rmSync(join(dataDir, "member"), { recursive: true, force: true });

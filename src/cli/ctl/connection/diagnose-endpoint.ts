@@ -3,6 +3,7 @@
 import { identifyServer } from "#cli/support/identify-server.ts";
 import { describeProbeFailure, ServerProbe } from "#cli/support/server-probe.ts";
 import type { Environment } from "#lib/flags/parse.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { chooseProxyLikeGo } from "#net/client/choose-proxy.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
 import { isUnknownAuthority } from "#net/pki/tls-error.ts";
@@ -38,8 +39,8 @@ export async function diagnoseEndpoint(
       unknownHost: "check --endpoints",
       silent: "check that the machine is up and that no firewall blocks the port",
       unresponsive: "check its log, because the member may be waiting for its peers",
-      noTls: `use --endpoints=http://${target}, without ${CA_FLAG} and ${CERTIFICATE_FLAGS}`,
-      tls: `use --endpoints=https://${target} with ${CA_FLAG}`,
+      noTls: `use --endpoints=${quoteForShell(`http://${target}`)}, without ${CA_FLAG} and ${CERTIFICATE_FLAGS}`,
+      tls: `use --endpoints=${quoteForShell(`https://${target}`)} with ${CA_FLAG}`,
       wantsCertificate: `set ${CERTIFICATE_FLAGS}`,
       failed: "check --endpoints and the member's log",
     }[found.type];

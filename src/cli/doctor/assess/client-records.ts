@@ -1,6 +1,8 @@
 /** Reports client SRV records that lead to another cluster, or to a port at which their member does not serve. Pure. */
+
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { classifyReach, getUrlHost } from "../hosts.ts";
 
@@ -100,7 +102,7 @@ function* assessPorts(
   );
   const pin =
     agreeing.length * 2 > records.length
-      ? `if all members use that port and scheme, run \`quorate token set URL --client-scheme ${scheme} --client-port ${port}\`; otherwise`
+      ? `if all members use that port and scheme, run \`quorate token set URL --client-scheme ${quoteForShell(scheme)} --client-port ${quoteForShell(port)}\`; otherwise`
       : "check that those members are your cluster's, because doctor has not found their port on most of the records' hosts; then";
   const mayLeak = scheme === "https" && wrong.some(({ url }) => url.startsWith("http:"));
   yield error(

@@ -1,9 +1,11 @@
 /** Checks that resolvers can find a discovery service's zone. Pure. */
+
 import {
   formatDelegationRecords,
   listAddresslessServers,
   type ServedZone,
 } from "#discovery-api/messages/about.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import { formatNameServer, type ObservedZone } from "./zone.ts";
 
@@ -56,7 +58,7 @@ function* assessPath(facts: DelegationFacts, parent: string | undefined): Genera
       yield error(
         "resolver_failing",
         `${zone.name} is delegated, but this machine's resolver fails: ${resolverFailure}`,
-        `wait until its cache expires; if \`dig +cd ${zone.name} SOA\` works, remove the zone's DS record from ${parent}`,
+        `wait until its cache expires; if \`dig +cd ${quoteForShell(zone.name)} SOA\` works, remove the zone's DS record from ${parent}`,
       );
   } else if (observed !== undefined && observed.name !== zone.name && hasAnswer)
     yield error(
@@ -99,7 +101,7 @@ function* assessServers({ zone, servers }: DelegationFacts): Generator<Finding> 
       : report(
           "name_server_lame",
           `${formatNameServer(server)} does not answer for ${zone.name} over ${failed}`,
-          `allow ${failed} port 53 in the firewall, and check --listen-dns; test with \`dig +norecurse ${udp ? "+tcp " : ""}@${address} ${zone.name} SOA\``,
+          `allow ${failed} port 53 in the firewall, and check --listen-dns; test with \`dig +norecurse ${udp ? "+tcp " : ""}@${quoteForShell(address)} ${quoteForShell(zone.name)} SOA\``,
         );
   }
 }

@@ -1,5 +1,7 @@
 /** Checks whether a data directory is usable and its disk is fast enough. */
+
 import { formatId } from "#etcd-api/proto/member-id.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { DiskFacts } from "../collect/disk.ts";
 import { error, type Finding, type ReportSection, warning } from "../finding.ts";
 
@@ -24,7 +26,7 @@ export function assessDisk(facts: DiskFacts, electionMs: number): ReportSection 
       error(
         "disk_slow",
         `fsync takes ${typicalMs.toFixed(0)} ms, which is too long for an --election-timeout of ${electionMs} ms`,
-        `move the data directory to a faster, dedicated disk, or set --election-timeout=${neededMs} and --heartbeat-interval=${neededMs / SYNCS_PER_ELECTION} on all members`,
+        `move the data directory to a faster, dedicated disk, or set --election-timeout=${quoteForShell(neededMs)} and --heartbeat-interval=${quoteForShell(neededMs / SYNCS_PER_ELECTION)} on all members`,
       ),
     );
   }
@@ -43,7 +45,7 @@ function* assessDirectory(facts: DiskFacts): Generator<Finding> {
     yield error(
       "log_damaged",
       `the member cannot start from ${dataDir}: ${damage}`,
-      `with a join URL, start with --rejoin; otherwise run \`etcdctl member remove ${id}\`, move ${dataDir} aside and rejoin with \`etcdctl member add\`; without a quorum, restore a backup`,
+      `with a join URL, start with --rejoin; otherwise run \`etcdctl member remove ${quoteForShell(id)}\`, move ${dataDir} aside and rejoin with \`etcdctl member add\`; without a quorum, restore a backup`,
     );
   }
   if (kind === "both") {
@@ -57,7 +59,7 @@ function* assessDirectory(facts: DiskFacts): Generator<Finding> {
     yield warning(
       "data_dir_open",
       `other users have access to ${dataDir} (mode ${mode.toString(8)}), which holds all keys and password hashes`,
-      `run \`chmod 700 ${dataDir}\``,
+      `run \`chmod 700 ${quoteForShell(dataDir)}\``,
     );
   }
 }
@@ -68,7 +70,7 @@ export function* assessNamedDirectory({ dataDir, kind }: DiskFacts): Generator<F
   yield error(
     "not_a_data_dir",
     `${dataDir} is not a data directory`,
-    `pass a configuration file, or the directory that contains \`member\` (try \`find ${dataDir} -name member\`)`,
+    `pass a configuration file, or the directory that contains \`member\` (try \`find ${quoteForShell(dataDir)} -name member\`)`,
   );
 }
 
@@ -77,7 +79,7 @@ function assessProblem(dataDir: string, { code, message }: NonNullable<DiskFacts
     return error(
       "disk_full",
       `the disk that holds ${dataDir} is full: ${message}`,
-      `free some space (see \`df -h ${dataDir}\`) and restart the member; no acknowledged writes are lost`,
+      `free some space (see \`df -h ${quoteForShell(dataDir)}\`) and restart the member; no acknowledged writes are lost`,
     );
   }
   return error("data_dir_unusable", `cannot use ${dataDir}: ${message}`, adviseOnError(dataDir, code));
@@ -86,7 +88,7 @@ function assessProblem(dataDir: string, { code, message }: NonNullable<DiskFacts
 function adviseOnError(dataDir: string, code: string): string {
   if (code === "ENOTDIR") return "set --data-dir to a directory";
   if (code === "EROFS") return "check `dmesg` for disk errors, then remount the file system read-write";
-  return `run doctor as the member's user (\`sudo -u etcd quorate doctor …\`); if that also fails, run \`chown -R USER ${dataDir}\``;
+  return `run doctor as the member's user (\`sudo -u etcd quorate doctor …\`); if that also fails, run \`chown -R USER ${quoteForShell(dataDir)}\``;
 }
 
 const KIND_LABELS: Readonly<Record<DiskFacts["kind"], string>> = {

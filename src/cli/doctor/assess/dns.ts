@@ -3,6 +3,7 @@
 import { EXPIRING_TXT } from "#discovery-api/messages/protocol.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
 import { describeExpiringNames, describeUnknownDomain, findTokenDomain, SEE_REPAIR } from "./token-names.ts";
@@ -117,7 +118,7 @@ export function assessDns(facts: DnsFacts, self: AdvertisedMember | undefined): 
 
 function assessReader({ reader, nameServer }: DnsFacts): readonly Finding[] {
   if (reader !== "etcd") return [];
-  const fix = `start it with \`quorate join --name-server ${nameServer} -- etcd …\`, or run doctor without that setting`;
+  const fix = `start it with \`quorate join --name-server ${quoteForShell(nameServer ?? "ADDRESS")} -- etcd …\`, or run doctor without that setting`;
   return [
     warning(
       "name_server_unused",
@@ -147,7 +148,7 @@ function assessAbsence(facts: DnsFacts, failure: string | undefined): Finding {
     `there are no SRV records at ${names.join(" or ")}`,
     facts.nameServer
       ? checkPath
-      : `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); if the domain had records before, ${SEE_REPAIR}; if the records exist, ${checkPath}`,
+      : `publish one record per member (\`quorate new --domain ${quoteForShell(facts.domain)} --member NAME=URL\`); if the domain had records before, ${SEE_REPAIR}; if the records exist, ${checkPath}`,
   );
 }
 
@@ -160,7 +161,7 @@ function adviseOnPath(facts: DnsFacts): string {
     "make the resolver forward the zone and exempt it from DNSSEC validation (see `quorate docs host/dns forward-the-zone`), or set --name-server to the discovery service's DNS address";
   // Not even the top-level domain has name servers, as with `internal.`, so there can be no delegation.
   if (zone === undefined) return forward;
-  return `check the delegation with \`dig +trace ${formatSrvName("http", facts)} SRV\`; without a delegation, ${forward}`;
+  return `check the delegation with \`dig +trace ${quoteForShell(formatSrvName("http", facts))} SRV\`; without a delegation, ${forward}`;
 }
 
 function assessMixture(facts: DnsFacts): readonly Finding[] {

@@ -2,6 +2,7 @@
 
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { chooseProxyLikeGo } from "#net/client/choose-proxy.ts";
 import type { DiskFacts } from "../collect/disk.ts";
 import { computeListedClusterId } from "../dry-run/bootstrap.ts";
@@ -90,6 +91,6 @@ export function* assessProxy(
     yield unchecked(
       "peers_through_proxy",
       "etcd would reach its peers through the HTTP proxy in its environment, but doctor connects directly",
-      `set NO_PROXY=${[...new Set(hosts)].join(",")} for the member`,
+      `set NO_PROXY=${quoteForShell([...new Set(hosts)].join(","))} for the member`,
     );
 }

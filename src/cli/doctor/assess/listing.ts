@@ -5,6 +5,7 @@ import { REPORTED_URLS_MAX } from "#discovery-api/signed/messages.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { error, type Finding, warning } from "../finding.ts";
 import { SYNC_TOKEN } from "./client-records.ts";
 
@@ -110,7 +111,7 @@ const formatTcpUrls = (urls: readonly string[]): string =>
 function* assessVoters(members: readonly Member[], size: number): Generator<Finding> {
   const voters = listVoters(members).length;
   const what = `the cluster has ${plural(voters, "voting member")}, but the token's size is ${size}`;
-  const resize = `run \`quorate resize ${voters}\``;
+  const resize = `run \`quorate resize ${quoteForShell(voters)}\``;
   const learners = members.filter(({ isLearner }) => isLearner);
   if (voters > size)
     yield warning("token_surplus", what, `${resize}, or remove a member with \`quorate leave\``);
@@ -118,6 +119,6 @@ function* assessVoters(members: readonly Member[], size: number): Generator<Find
     yield warning(
       "token_learner",
       `${formatMemberLabel(withHexId(learner))} is a learner, and no other machine joins while it runs`,
-      `if \`quorate join\` added it, wait for its promotion; if you added it, run \`etcdctl member promote ${formatId(learner.id)}\` or remove it`,
+      `if \`quorate join\` added it, wait for its promotion; if you added it, run \`etcdctl member promote ${quoteForShell(formatId(learner.id))}\` or remove it`,
     );
 }

@@ -4,6 +4,7 @@ import { describeProbeFailure, type ProbeFailure } from "#cli/support/server-pro
 import { excerpt } from "#discovery-api/client/http/excerpt.ts";
 import type { About } from "#discovery-api/messages/about.ts";
 import { NO_CHALLENGE } from "#discovery-api/messages/protocol.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { HttpResponse } from "#net/client/http-client.ts";
 import type { PresentedCertificate, ProbeResult } from "#net/client/probe-connection.ts";
 import { formatUtcDay, isRenewalOverdue } from "#net/pki/certificate-faults.ts";
@@ -136,7 +137,7 @@ function* assessApi({ url, host, health, about, grpcFailure }: OutsideFacts): Ge
     yield warning(
       "service_full",
       `the service is short of storage${excerpt(fullness.split(";")[0] ?? "")}`,
-      `\`curl -I ${url}/health\` shows how to make room; see \`quorate docs reference/limits make-room-in-a-full-registry\``,
+      `\`curl -I ${quoteForShell(`${url}/health`)}\` shows how to make room; see \`quorate docs reference/limits make-room-in-a-full-registry\``,
     );
   if (grpcFailure !== undefined) yield describeMissingGrpc(about?.public ? error : warning, grpcFailure);
   if (about === undefined)
@@ -149,7 +150,7 @@ function* assessApi({ url, host, health, about, grpcFailure }: OutsideFacts): Ge
     yield warning(
       "service_url_differs",
       `the service returns discovery URLs that begin with ${about.url}, not ${url}`,
-      `set --public-url ${url}, or check the other address with \`quorate doctor ${about.url}\``,
+      `set --public-url ${quoteForShell(url)}, or check the other address with \`quorate doctor ${quoteForShell(about.url)}\``,
     );
 }
 

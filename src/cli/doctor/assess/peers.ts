@@ -5,6 +5,7 @@ import { checkClocks, checkVersions } from "#discovery-api/health/check-machines
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { Metadata } from "#etcd-api/proto/metadata.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { PeerFacts, PeerInfo } from "../collect/peers.ts";
 import { describeResponding, error, type Finding, type ReportSection, toDoctorFinding } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
@@ -127,11 +128,11 @@ function explainConnectionFailure(connection: ProbeFailure, peer: PeerFacts): Fi
     ],
     silent: [
       "peer_silent",
-      `if \`ping ${host}\` works, open the port in the firewall; otherwise check the address and the machine`,
+      `if \`ping ${quoteForShell(host)}\` works, open the port in the firewall; otherwise check the address and the machine`,
     ],
     unknownHost: [
       "peer_nameless",
-      `correct the URL or add a DNS record, then check with \`getent hosts ${host}\``,
+      `correct the URL or add a DNS record, then check with \`getent hosts ${quoteForShell(host)}\``,
     ],
     noTls: [
       "peer_scheme",
@@ -200,6 +201,6 @@ function* assessRoundTrip(
   yield error(
     "election_timeout_short",
     `a round trip to ${formatPeer(farthest)} takes ${Math.round(farthest.answer.roundTripMs)} ms, which is too long for an --election-timeout of ${electionMs} ms`,
-    `set --election-timeout=${needed} and --heartbeat-interval=${Math.round(needed / ROUND_TRIPS_PER_ELECTION)} on all members to avoid needless elections`,
+    `set --election-timeout=${quoteForShell(needed)} and --heartbeat-interval=${quoteForShell(Math.round(needed / ROUND_TRIPS_PER_ELECTION))} on all members to avoid needless elections`,
   );
 }

@@ -7,6 +7,7 @@ import { ETCD_PREFIX } from "#etcd-core/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
 import { catchRejection, RefusedError } from "#lib/errors.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { InspectedLaunch } from "../files/launch.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 
@@ -86,5 +87,5 @@ function formatTokenFlags(discoveryUrl: string): string {
   const [, service = "", token = ""] = /^(https?:\/\/[^/@]+)\/(\w+)\/?$/.exec(discoveryUrl) ?? [];
   if (!MINTED_TOKEN.test(token)) return "--discovery-token TOKEN --discovery-endpoints URL";
   const port = /:\d+$/.test(service) ? "" : service.startsWith("https") ? ":443" : ":80";
-  return `--discovery-token ${token} --discovery-endpoints ${service}${port}`;
+  return `--discovery-token ${quoteForShell(token)} --discovery-endpoints ${quoteForShell(service + port)}`;
 }

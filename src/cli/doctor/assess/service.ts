@@ -1,7 +1,9 @@
 /** Reports a discovery service that cannot store registrations, or that has rejected some. Pure. */
+
 import { excerpt } from "#discovery-api/client/http/excerpt.ts";
 import type { StatusRefusal } from "#discovery-api/messages/token-status.ts";
 import type { TokenPeers } from "#etcd-api/peers/choose-cluster.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import type { TokenListing } from "./listing.ts";
 
@@ -48,7 +50,7 @@ export function* assessTokenService(
     yield error(
       "service_unhealthy",
       `the discovery service is unhealthy: ${reason}`,
-      `check the service's log and disk space (\`df -h\`); \`curl ${healthUrl}\` prints OK once it has recovered`,
+      `check the service's log and disk space (\`df -h\`); \`curl ${quoteForShell(healthUrl)}\` prints OK once it has recovered`,
     );
   if (fullness !== undefined)
     yield warning(
@@ -60,7 +62,7 @@ export function* assessTokenService(
     yield unchecked(
       "service_health_unknown",
       `the health of the discovery service is unknown: ${reason}`,
-      `run \`curl ${healthUrl}\``,
+      `run \`curl ${quoteForShell(healthUrl)}\``,
     );
   // Keep only the latest refusal of each member, because a member that restarts in a loop is rejected many times for
   // the same reason.

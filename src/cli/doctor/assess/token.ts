@@ -9,6 +9,7 @@ import {
 } from "#discovery-api/client/registration/rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { assessSize, error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import { type AdvertisedMember, assessReach, parseListedMembers } from "../hosts.ts";
 import {
@@ -157,7 +158,7 @@ function assessDnsToken(
   }));
   const warnings = assessTokenWarnings(followed);
   if (!isMembersToken) return { ...tokenSection(seen, ...assessSize(names.length), ...warnings), registered };
-  const fix = `start every member with --discovery-srv ${domain} instead`;
+  const fix = `start every member with --discovery-srv ${quoteForShell(domain)} instead`;
   return tokenSection(
     seen,
     error("token_needs_srv", "a member cannot register with a DNS token", fix),

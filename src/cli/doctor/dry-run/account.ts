@@ -1,9 +1,11 @@
 /** Checks that a unit's user may use the member's files. Doctor often runs as root, which may use them all. */
+
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { relative } from "node:path";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { findNearestExisting } from "../collect/disk.ts";
 import type { SystemAccount } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
@@ -32,7 +34,11 @@ export function* tryAccount(
     spawnSync("id", [option, "--", user], { encoding: "utf8" }).stdout?.trim() ?? "";
   const uid = /^\d+$/.test(user) ? user : runId("-u");
   if (uid === "") {
-    yield error("user_unknown", `the unit's user ${user} does not exist`, `run \`useradd --system ${user}\``);
+    yield error(
+      "user_unknown",
+      `the unit's user ${user} does not exist`,
+      `run \`useradd --system ${quoteForShell(user)}\``,
+    );
     return;
   }
   if (Number(uid) === process.getuid?.()) return;
@@ -50,7 +56,7 @@ export function* tryAccount(
     yield unchecked(
       "user_differs",
       `doctor cannot test file permissions as the user ${user}`,
-      `run \`sudo -u ${user} quorate doctor …\``,
+      `run \`sudo -u ${quoteForShell(user)} quorate doctor …\``,
     );
     return;
   }
@@ -64,7 +70,7 @@ export function* tryAccount(
       yield error(
         "data_dir_unusable",
         `the unit's user ${user} cannot write to ${denied}`,
-        `run \`mkdir -p ${folder} && chown -R ${user} ${folder}\``,
+        `run \`mkdir -p ${quoteForShell(folder)} && chown -R ${quoteForShell(user)} ${quoteForShell(folder)}\``,
       );
   }
   for (const path of new Set(TLS_FILES.flatMap((key) => [config.clientTls[key], config.peerTls[key]]))) {
@@ -72,7 +78,7 @@ export function* tryAccount(
       yield error(
         "certificate_unusable",
         `the unit's user ${user} cannot read ${path}`,
-        `run \`chown ${user} ${path}\`, and check the parent directories with \`namei -l ${path}\``,
+        `run \`chown ${quoteForShell(user)} ${quoteForShell(path)}\`, and check the parent directories with \`namei -l ${quoteForShell(path)}\``,
       );
   }
 }

@@ -4,6 +4,7 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { type ListenUrl, parseUrl } from "#lib/flags/go-url.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { probeConnection } from "#net/client/probe-connection.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { NO_TLS } from "#net/pki/tls.ts";
@@ -64,7 +65,7 @@ async function tryUrl(
     return error(
       "own_host_unknown",
       `the host in ${named} does not resolve`,
-      `correct the URL or add a DNS record, then check with \`getent hosts ${url.host}\``,
+      `correct the URL or add a DNS record, then check with \`getent hosts ${quoteForShell(url.host)}\``,
     );
   const own = addresses.filter(isOwnAddress);
   const bound = await Promise.all(
@@ -83,7 +84,7 @@ async function tryUrl(
   return unchecked(
     "advertised_indirect",
     `the member does not listen on ${named} (${addresses.join(", ")}), so the URL works only through NAT or a proxy`,
-    `correct the URL, or try \`curl ${url.text}/version\` from another machine while the member runs`,
+    `correct the URL, or try \`curl ${quoteForShell(url.text)}/version\` from another machine while the member runs`,
   );
 }
 

@@ -4,6 +4,7 @@ import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
 import { computeClusterId, computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, parseStaticCluster } from "#node/bootstrap/cluster-checks.ts";
@@ -63,7 +64,7 @@ export async function tryJoin(config: NodeConfig, running: Cluster): Promise<rea
     running.members.map(({ peerUrls }) => findUrlDifference(urls, peerUrls, systemResolver)),
   );
   const own = running.members[differences.indexOf(undefined)];
-  const add = `\`etcdctl member add ${name} --peer-urls=${urls.join(",")}\`, and start the member with the settings that it prints`;
+  const add = `\`etcdctl member add ${quoteForShell(name)} --peer-urls=${quoteForShell(urls.join(","))}\`, and start the member with the settings that it prints`;
   if (own === undefined)
     return [
       error(
@@ -77,7 +78,7 @@ export async function tryJoin(config: NodeConfig, running: Cluster): Promise<rea
       error(
         "member_lost_data",
         `${own.name} has already been bootstrapped at ${urls.join(", ")}, but ${config.dataDir} has no write-ahead log`,
-        `correct --data-dir; if the data is lost, run \`etcdctl member remove ${formatId(own.id)}\`, then ${add}`,
+        `correct --data-dir; if the data is lost, run \`etcdctl member remove ${quoteForShell(formatId(own.id))}\`, then ${add}`,
       ),
     ];
   if (initialClusterState === "new" && own.name === "")

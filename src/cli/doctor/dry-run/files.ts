@@ -7,6 +7,7 @@ import { deriveClientTls } from "#agent/api/operator-access.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { NodeConfig, TlsFlags } from "#etcd-core/config/node-config.ts";
 import { openAuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { readCertificates } from "#net/pki/key-pair.ts";
 import { type ClientTls, NO_TLS } from "#net/pki/tls.ts";
@@ -123,7 +124,7 @@ function* tryOtherFiles(
       yield error(
         "log_file",
         `the directory of --log-outputs ${output} does not exist`,
-        `run \`mkdir -p ${dirname(path)}\``,
+        `run \`mkdir -p ${quoteForShell(dirname(path))}\``,
       );
   }
   const keyFiles = /(?<=-key=)[^,]+/g;

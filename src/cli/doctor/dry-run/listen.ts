@@ -1,8 +1,10 @@
 /** Binds every listen URL as a start would, and releases it at once. */
+
 import { existsSync, lstatSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { listen } from "#net/server/listen.ts";
 import { resolveListenUrls } from "#node/member/listen-names.ts";
 import { type ListenerPlan, planClientListeners, toListenAddress } from "#node/member/listeners.ts";
@@ -85,7 +87,8 @@ export async function tryListen(
       return [error("port_in_use", `${namedBy} overlaps with ${overlapping.namedBy}`, OWN_PORTS)];
     // A start replaces a socket file that nothing listens on.
     if ("path" in address && holders.length === 0) return [];
-    const show = "port" in address ? `\`sudo ss -ltnp 'sport = :${address.port}'\`` : "`sudo ss -lxp`";
+    const show =
+      "port" in address ? `\`sudo ss -ltnp ${quoteForShell(`sport = :${address.port}`)}\`` : "`sudo ss -lxp`";
     const hasRun =
       disk.problem !== undefined || disk.kind === "member" || disk.kind === "proxy" || isRegistered;
     if (holders.length === 0 && hasRun)

@@ -1,4 +1,5 @@
 /** Reads a file of variables as systemd does. Source: systemd.exec(5), `EnvironmentFile=`. */
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { unknownValue } from "./unknown-value.ts";
 
@@ -27,7 +28,7 @@ export function readEnvironmentFile(path: string, text: string, isReadByUnit: bo
       error(
         "line_ignored",
         `systemd ignores line 1 of ${path}, which begins with a byte order mark`,
-        `run \`dos2unix ${path}\``,
+        `run \`dos2unix ${quoteForShell(path)}\``,
       ),
     );
   let hasExport = false;

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 import type { Environment } from "#lib/flags/parse.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
 import { type FileTree, localFiles } from "./file-tree.ts";
@@ -87,7 +88,7 @@ const describeMissingPath = ({ name }: Unit, path: string): Finding =>
   error(
     "unit_path_missing",
     `systemd cannot start ${name}, because ${path} does not exist`,
-    `create it, or correct the path with \`systemctl edit --full ${name}\``,
+    `create it, or correct the path with \`systemctl edit --full ${quoteForShell(name)}\``,
   );
 
 /**
@@ -106,14 +107,14 @@ function* assessCommands(unit: Unit): Generator<Finding> {
     yield error(
       "unit_command",
       `systemd rejects ${name}, because it has ${count === 0 ? "no" : "more than one"} ExecStart= command`,
-      `to replace the command in a drop-in, write an empty ExecStart= and then the new one; check with \`systemd-analyze verify ${name}\``,
+      `to replace the command in a drop-in, write an empty ExecStart= and then the new one; check with \`systemd-analyze verify ${quoteForShell(name)}\``,
     );
   }
   if (hasPreparation(unit))
     yield unchecked(
       "unit_prepares",
       "doctor does not run ExecStartPre= commands, which may fail or change files",
-      `check their result with \`systemctl status ${name}\``,
+      `check their result with \`systemctl status ${quoteForShell(name)}\``,
     );
 }
 

@@ -2,6 +2,7 @@
 
 import { unreachable } from "#lib/assert.ts";
 import { MSG } from "#lib/log/log-messages.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { NO_TLS, type TlsFiles } from "#net/pki/tls.ts";
 import { createTokenService } from "../http/token-service.ts";
 import { parseProxy } from "../http/token-url.ts";
@@ -37,7 +38,7 @@ export function createV2Protocol(
   return {
     token: tokenUrl,
     logFields,
-    hint: `start the other members with --discovery=${tokenUrl}, or open ${tokenUrl} to see which have registered`,
+    hint: `start the other members with --discovery=${quoteForShell(tokenUrl)}, or open ${tokenUrl} to see which have registered`,
     async register(member, { mark, logger, signal }, progress) {
       const proxyUrl = parseProxy(proxy);
       if (proxyUrl !== undefined)

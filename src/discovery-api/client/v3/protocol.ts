@@ -11,6 +11,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { MSG } from "#lib/log/log-messages.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import {
   buildInitialCluster,
   formatMemberValue,
@@ -160,7 +161,7 @@ class V3Registration {
         "size_missing",
         `discovery: size key not found: the token ${JSON.stringify(this.#request.token)} does not exist or has expired`,
         {
-          advice: `${MISSING_TOKEN_ADVICE}, or create this one: \`etcdctl put ${this.#folder}/_config/size 3\``,
+          advice: `${MISSING_TOKEN_ADVICE}, or create this one: \`etcdctl put ${quoteForShell(this.#folder)}/_config/size 3\``,
         },
       );
     }

@@ -145,6 +145,8 @@ export function renderDigCommand(context: CommandContext): Markup | "" {
   );
   if (srv === undefined) return "";
   const server = chooseNameServer(context);
-  const at = server && `-p ${server.port} @${quoteForShell(server.host.replaceAll(/[[\]]/g, ""))} `;
-  return html`<p>Find the members in DNS.</p>${copyable(`dig +short ${at ?? ""}SRV ${quoteForShell(srv.name)}`, "Copy the dig command")}`;
+  const quotedServer = server
+    ? `-p ${server.port} @${quoteForShell(server.host.replaceAll(/[[\]]/g, ""))} `
+    : "";
+  return html`<p>Find the members in DNS.</p>${copyable(`dig +short ${quotedServer}SRV ${quoteForShell(srv.name)}`, "Copy the dig command")}`;
 }

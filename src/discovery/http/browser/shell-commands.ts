@@ -51,17 +51,17 @@ export function formatLocalStartCommand(
   token: string,
 ): string {
   const { name = "" } = member;
-  const peerUrl = quoteForShell(formatPlannedPeerUrl(member));
-  const clientUrl = quoteForShell(formatPlannedClientUrl(member));
+  const quotedPeerUrl = quoteForShell(formatPlannedPeerUrl(member));
+  const quotedClientUrl = quoteForShell(formatPlannedClientUrl(member));
   // A stored name could contain a path, or be too long for a file name.
   const folder = `${name.slice(0, FOLDER_NAME_MAX).replaceAll(/\W/g, "_")}-${fnvHashText(token + name, FNV_OFFSET_BASIS).toString(16)}`;
   return joinContinuationLines([
-    `${program} --data-dir ${DEMO_FOLDER}/${folder} --name ${quoteForShell(name)}`,
+    `${program} --data-dir ${DEMO_FOLDER}/${quoteForShell(folder)} --name ${quoteForShell(name)}`,
     ...flags,
-    `--initial-advertise-peer-urls ${peerUrl}`,
-    `--listen-peer-urls ${peerUrl}`,
-    `--advertise-client-urls ${clientUrl}`,
-    `--listen-client-urls ${clientUrl}`,
+    `--initial-advertise-peer-urls ${quotedPeerUrl}`,
+    `--listen-peer-urls ${quotedPeerUrl}`,
+    `--advertise-client-urls ${quotedClientUrl}`,
+    `--listen-client-urls ${quotedClientUrl}`,
     ...listTlsFlags(member),
   ]);
 }
@@ -103,10 +103,10 @@ export function formatNewTokenCommand(
   members: readonly PlannedMember[],
 ): string {
   const url = `${service.base}/new${members.length === 0 ? `?size=${size}` : ""}`;
-  const key = service.needsKey ? '-H "Authorization: Bearer $KEY" ' : "";
-  const headers = service.isProtected ? `-D ${HEADERS_FILE} ` : "";
+  const quotedKey = service.needsKey ? '-H "Authorization: Bearer $KEY" ' : "";
+  const quotedHeaders = service.isProtected ? `-D ${HEADERS_FILE} ` : "";
   const command = joinContinuationLines([
-    `curl ${key}${headers}${quoteForShell(url)}`,
+    `curl ${quotedKey}${quotedHeaders}${quoteForShell(url)}`,
     ...members.map((member) => `-d ${quoteForShell(`member=${formatListedMember(member)}`)}`),
   ]);
   return service.isProtected ? `(umask 077; ${command})` : command;
@@ -117,9 +117,8 @@ export function formatNewTokenCommand(
  * variable, so they neither use the flag nor export the variable.
  */
 export function formatCheckCommands(program: string, urls: readonly string[]): string {
-  const endpoints = quoteForShell(urls.join(","));
   const tls =
     urls[0]?.startsWith("https:") === true ? " --cacert ca.pem --cert client.pem --key client.key" : "";
-  const client = joinContinuationLines([`ETCDCTL_ENDPOINTS=${endpoints}`, program + tls]);
+  const client = joinContinuationLines([`ETCDCTL_ENDPOINTS=${quoteForShell(urls.join(","))}`, program + tls]);
   return `${client} endpoint health\n${client} put greeting hello`;
 }

@@ -23,7 +23,7 @@ const TLS_FLAGS: Readonly<Record<Side, readonly string[]>> = {
  * Returns the shell assignment of the join URL, with a placeholder for the secret.
  * @param base The service's URL.
  */
-export function formatJoinVariable(base: string): string {
+export function quoteJoinVariable(base: string): string {
   const scheme = base.startsWith("https:") ? "quorate" : "quorate+http";
   return `${JOIN_URL_VARIABLE}=${quoteForShell(base.replace(/^https?:\/\//, `${scheme}://SECRET@`))}`;
 }
@@ -33,7 +33,7 @@ export function formatJoinVariable(base: string): string {
  * @param root The relative path to the service's root.
  */
 export function renderJoinCommand(cluster: TokenCluster, context: CommandContext, root: string): Markup {
-  const command = `${formatJoinVariable(context.base)} ${formatQuorateCommand(context)} join`;
+  const command = `${quoteJoinVariable(context.base)} ${formatQuorateCommand(context)} join`;
   const additions = SIDES.flatMap((side) => renderAddition(cluster, side) ?? []);
   const settings =
     additions.length === 0
@@ -71,7 +71,7 @@ export function renderClientCommands(cluster: TokenCluster, context: CommandCont
   const clients = listProtection(cluster, "client");
   const quorate = formatQuorateCommand(context);
   const lines = [
-    `export ${formatJoinVariable(context.base)}`,
+    `export ${quoteJoinVariable(context.base)}`,
     `${quorate} status`,
     `${quorate} ctl put greeting hello`,
   ];

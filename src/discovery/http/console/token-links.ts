@@ -69,7 +69,7 @@ export class TokenLinks {
   }
 
   #derive(purpose: string): Buffer {
-    return createHmac("sha256", this.#secret).update(`quorate console link ${purpose}`).digest();
+    return createHmac("sha256", this.#secret).update("quorate console link ").update(purpose).digest();
   }
 }
 

@@ -1,4 +1,5 @@
 /** Connects to the etcd cluster that holds the registry, and explains a wrong configuration before the first request. */
+
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
@@ -9,6 +10,7 @@ import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
 import { type Keyspace, prefixSpan, type TxnOperation } from "#etcd-api/client/keyspace.ts";
 import { resolveClientUrls } from "#etcd-api/client/resolve-client-urls.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { openClientTls, restrictToDomain } from "#net/pki/client-tls.ts";
 import { StoreError } from "../store.ts";
 
@@ -145,7 +147,7 @@ function getAdvice(error: EtcdError, { user, prefix }: EtcdStoreOptions, permiss
   if (error.is("userEmpty")) return "set --store-user and --store-password-file";
   if (error.is("permissionDenied")) {
     const who = user?.name ?? "the certificate's user";
-    return `run \`etcdctl role grant-permission ROLE --prefix ${permission} ${prefix}\` for a role of ${who}`;
+    return `run \`etcdctl role grant-permission ROLE --prefix ${quoteForShell(permission)} ${quoteForShell(prefix)}\` for a role of ${who}`;
   }
   return (
     findTlsAdvice(error.message) ??

@@ -361,7 +361,7 @@ test("the page of a signed token offers only quorate's commands, at every stage"
   for (const message of [descriptor(now), registration(now, 1), report(now, 1)]) {
     expect(await send(message)).toBe(200);
     expect(await page()).toContain(
-      "<code>QUORATE_JOIN_URL=&#39;quorate://SECRET@discovery.example.com&#39; quorate join</code>",
+      "<code>QUORATE_JOIN_URL=quorate://SECRET@discovery.example.com quorate join</code>",
     );
     expect(await page()).not.toMatch(
       /(?<!-- )(?:etcd|quorate node) --|--discovery(?:-| [^"])|-X DELETE|\/new/,

@@ -76,14 +76,14 @@ test("HEAD on a token responds like GET, and never waits", async () => {
 test("the advice for a missing token uses --public-url", async () => {
   const { app } = await openHarness({ publicUrl: "https://example.com/discovery" });
   const { cause } = await readRejection(app.request(UNKNOWN));
-  expect(cause).toContain('curl "https://example.com/discovery/new?size=3"');
+  expect(cause).toContain("curl 'https://example.com/discovery/new?size=3'");
 });
 
 test("every unknown token gets the same 404 error", async () => {
   const { app, createToken, put } = await openHarness();
   await createToken();
   const cause =
-    'no such token: it was never created here, or expired long ago; if the cluster is running, replace this member (see http://localhost/docs/bootstrap/members#replace-a-failed-member); only for a new cluster, get a new token: curl "http://localhost/new?size=3"';
+    "no such token: it was never created here, or expired long ago; if the cluster is running, replace this member (see http://localhost/docs/bootstrap/members#replace-a-failed-member); only for a new cluster, get a new token: curl 'http://localhost/new?size=3'";
   const miss = {
     errorCode: 100,
     message: "Key not found",
@@ -125,7 +125,7 @@ test.each([
   `/%00${UNKNOWN.slice(1)}`,
 ])("the unknown path %s gets etcd's 404 error, which says that the path is wrong", async (path) => {
   const { app, put } = await openHarness();
-  const cause = expect.stringMatching(/^no such path: .* curl "http:\/\/localhost\/new\?size=3"$/);
+  const cause = expect.stringMatching(/^no such path: .* curl 'http:\/\/localhost\/new\?size=3'$/);
   for (const request of [app.request(path), app.request(`${path}/_config/size`), put(`${path}/abc`, M1)])
     expect(await readRejection(request)).toEqual({ status: 404, errorCode: 100, cause });
 });
