@@ -21,6 +21,7 @@ import type { ConnectTls } from "#net/client/dial.ts";
 import { restrictToDomain } from "#net/pki/client-tls.ts";
 import type { ClientTls, TlsSide } from "#net/pki/tls.ts";
 import type { Listener } from "#net/server/listener.ts";
+import { rejectOtherSites } from "./api/http/reject-other-sites.ts";
 import type { UiOptions } from "./api/ui/ui.ts";
 import { V2Api } from "./api/v2/api.ts";
 import { createV3Api, type V3Api } from "./api/v3/api.ts";
@@ -253,7 +254,7 @@ class MemberLifecycle {
         intervalMs: v3.grpcKeepaliveIntervalMs,
         timeoutMs: v3.grpcKeepaliveTimeoutMs,
       },
-      fallback: createFallback(api.listener),
+      fallback: createFallback(rejectOtherSites(api.listener, "client", this.#config, this.#logger)),
       metrics: v3Api.getMethodMetrics,
       logger,
     });

@@ -206,11 +206,15 @@ const GROUPS = {
     "cipher-suites": goList("allowed TLS 1.2 cipher suites, using Go's names", [], { dropsEmpty: true }),
     "tls-min-version": withChoices(TLS_VERSIONS, text("lowest TLS version: TLS1.2 or TLS1.3", "TLS1.2")),
     "tls-max-version": withChoices(TLS_VERSIONS, text("highest TLS version: TLS1.2 or TLS1.3")),
-    cors: goOrigins("origins allowed to make cross-origin requests; * allows all"),
-    "host-whitelist": goList("allowed Host headers in requests without TLS; * or empty allows all", ["*"], {
-      unique: true,
-      dropsEmpty: true,
-    }),
+    cors: goOrigins("origins of other web pages that may use the API; * allows all"),
+    "host-whitelist": goList(
+      "allowed Host headers without TLS; * allows all; empty only limits browsers",
+      [],
+      {
+        unique: true,
+        dropsEmpty: true,
+      },
+    ),
   },
   Auth: {
     "auth-token": text("auth token type: simple, or jwt with options", "simple"),

@@ -103,11 +103,14 @@ export function goUrls(help: string, shown = ""): Flag<readonly ListenUrl[]> {
   };
 }
 
-/** CORS origins: comma-separated URLs, or `*` for all. */
+/** CORS origins: comma-separated URLs, or `*` for all. Unlike in etcd, the default is none. */
 export function goOrigins(help: string): Flag<readonly string[]> {
   return {
-    ...text(help, "*", "URL"),
-    fallback: ["*"],
-    parse: (given) => (given === "*" ? ["*"] : parseUrls(given).map((url) => url.text)),
+    ...text(help, "", "URL"),
+    fallback: [],
+    parse(given) {
+      if (given === "") return [];
+      return given === "*" ? ["*"] : parseUrls(given).map((url) => url.text);
+    },
   };
 }

@@ -18,6 +18,7 @@ import type { HttpRejection, HttpRejectionReason } from "#net/server/http-reject
 import type { ListenAddress } from "#net/server/listen.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "#net/server/listener.ts";
 import { OpenConnections } from "#net/server/open-connections.ts";
+import { rejectOtherSites, type SitesConfig } from "../api/http/reject-other-sites.ts";
 import { resolveListenUrls } from "./listen-names.ts";
 
 /** Go's default of 1 MiB, plus the 4 KiB that its server adds. */
@@ -53,16 +54,8 @@ export interface Serving {
   readonly buildRejection?: (reason: HttpRejectionReason) => HttpRejection;
 }
 
-type ListenersConfig = Pick<
-  NodeConfig,
-  | "listenClientUrls"
-  | "listenClientHttpUrls"
-  | "listenPeerUrls"
-  | "listenMetricsUrls"
-  | "socketReusePort"
-  | "raftReadTimeoutMs"
-  | "raftWriteTimeoutMs"
->;
+type ListenersConfig = SitesConfig &
+  Pick<NodeConfig, "socketReusePort" | "raftReadTimeoutMs" | "raftWriteTimeoutMs">;
 
 /** The protocols to serve at one address. */
 export interface ListenerPlan {
@@ -135,6 +128,7 @@ export async function openClientListeners(
   warnIfConnectionLimitLow(logger);
   const isSplit = plans.some(({ httpOnly }) => httpOnly);
   const common = buildCommonOptions("client", config, logger);
+  const onRequest = rejectOtherSites(serving.onRequest, "client", config, logger);
   return openAll(
     plans.map(({ httpOnly, secure, ...plan }) => ({
       ...serving,
@@ -142,7 +136,7 @@ export async function openClientListeners(
       ...plan,
       webSockets: true,
       tls: secure ? tls.server : undefined,
-      onRequest: isSplit && !httpOnly ? undefined : serving.onRequest,
+      onRequest: isSplit && !httpOnly ? undefined : onRequest,
       onHttp2: httpOnly ? undefined : serving.onHttp2,
     })),
   );
@@ -170,6 +164,7 @@ export async function openPeerListeners(
         ...serving,
         ...common,
         ...buildUrlOptions("--listen-peer-urls", url, tls, noCertificateMessage, advice),
+        onRequest: rejectOtherSites(serving.onRequest, "peer", config, logger),
         isForPeers: true,
       };
     }),
@@ -195,6 +190,7 @@ export async function openMetricsListeners(
       ...serving,
       ...common,
       ...buildUrlOptions("--listen-metrics-urls", url, tls, noCertificateMessage),
+      onRequest: rejectOtherSites(serving.onRequest, "metrics", config, logger),
       onHttp2: undefined,
     })),
   );

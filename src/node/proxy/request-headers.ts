@@ -30,6 +30,8 @@ export interface ForwardedRequest {
   readonly endpointHost: string;
   /** Undefined for a request without a body. */
   readonly bodyBytes: number | "unknown" | undefined;
+  /** More headers to drop, in lower case. */
+  readonly withheld?: readonly string[];
 }
 
 /** Returns alternating names and values, with Host first and the client added to X-Forwarded-For. */
@@ -38,8 +40,14 @@ export function filterRequestHeaders({
   clientAddress,
   endpointHost,
   bodyBytes,
+  withheld = [],
 }: ForwardedRequest): string[] {
-  const dropped = new Set([...HOP_BY_HOP, ...BODY_HEADERS, ...listConnectionHeaders(rawHeaders)]);
+  const dropped = new Set([
+    ...HOP_BY_HOP,
+    ...BODY_HEADERS,
+    ...withheld,
+    ...listConnectionHeaders(rawHeaders),
+  ]);
   const passed: string[] = [];
   const forwardedFor: string[] = [];
   let host: string | undefined;
@@ -56,9 +64,12 @@ export function filterRequestHeaders({
   return ["Host", host ?? endpointHost, ...passed];
 }
 
-/** Drops the hop-by-hop headers (RFC 9110 §7.6.1). Returns alternating names and values, like Node's `rawHeaders`. */
+/** The proxy's own `--cors` decides. Besides, a browser rejects a response that has these headers twice. */
+const CORS_HEADERS = ["origin", "methods", "headers"].map((name) => `access-control-allow-${name}`);
+
+/** Drops the CORS and hop-by-hop headers (RFC 9110 §7.6.1). Returns alternating names and values, like Node's `rawHeaders`. */
 export function filterResponseHeaders(rawHeaders: RawHeaders): string[] {
-  const dropped = new Set([...HOP_BY_HOP, ...listConnectionHeaders(rawHeaders)]);
+  const dropped = new Set([...HOP_BY_HOP, ...CORS_HEADERS, ...listConnectionHeaders(rawHeaders)]);
   return toPairs(rawHeaders).flatMap(([name, value]) =>
     dropped.has(name.toLowerCase()) ? [] : [name, value],
   );

@@ -16,6 +16,7 @@ import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { formatHostHeader } from "#net/client/dial-target.ts";
 import { finishRequest, type RequestOptions, waitForResponse } from "#net/client/http-request.ts";
 import { forgetHead } from "#net/server/held-request.ts";
+import { listCheckedHeaders } from "../api/http/browser-policy.ts";
 import { parseTarget } from "../api/http/go-path.ts";
 import { type ApiResponse, jsonResponse, messageError } from "../api/http/response.ts";
 import { sendResponse } from "../api/http/send.ts";
@@ -236,6 +237,7 @@ function buildOutbound(
     clientAddress: incoming.socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/i, ""),
     endpointHost,
     bodyBytes: hasBody ? bodyBytes : undefined,
+    withheld: listCheckedHeaders(headers, target?.path ?? ""),
   });
   return {
     method,

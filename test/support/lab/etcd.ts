@@ -92,9 +92,14 @@ export async function waitForClusterVersion(clientUrl: string): Promise<string> 
 }
 
 /** Starts a single-member cluster, with the cheapest password hashes. */
-export async function startSingleMember(lab: Lab, etcd: EtcdBinaries, name: string): Promise<Member> {
+export async function startSingleMember(
+  lab: Lab,
+  etcd: EtcdBinaries,
+  name: string,
+  more: readonly string[] = [],
+): Promise<Member> {
   const peerPort = await getFreePort();
-  const flags = ["--initial-cluster", `${name}=http://127.0.0.1:${peerPort}`, "--bcrypt-cost=4"];
+  const flags = ["--initial-cluster", `${name}=http://127.0.0.1:${peerPort}`, "--bcrypt-cost=4", ...more];
   const member = await startMember(lab, etcd, { name, peerPort, flags });
   await member.program.waitForOutput(READY);
   await waitForClusterVersion(member.clientUrl);

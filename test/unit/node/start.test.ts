@@ -1,6 +1,7 @@
 /** Starts whole members from their flags, and checks as a client that each flag takes effect. */
 import { once } from "node:events";
 import { connect } from "node:http2";
+import { hostname } from "node:os";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { GrpcClient, type GrpcClientOptions } from "#etcd-api/client/grpc-client.ts";
 import { Auth, Cluster, KV, Lease } from "#etcd-api/proto/gen/rpc_pb.ts";
@@ -111,6 +112,37 @@ test("a member applies the flags of its HTTP endpoints", async () => {
   expect((await send(metricsUrl, "/ui/keys")).status).toBe(404);
   await send(url, "/config/local/log", { method: "PUT", body: '{"Level":"DEBUG"}' });
   expect(log.logger.level).toBe("debug");
+});
+
+test("every port rejects other websites, but serves programs by any name", async () => {
+  const peer = await reserveUrl();
+  const metrics = await reserveUrl();
+  const flags = [`--listen-metrics-urls=${metrics}`, "--advertise-client-urls=http://own.test:2379"];
+  const { url } = await start([...flags, "--cors=http://good.test:80"], { peer });
+  const ask = (headers: Record<string, string>) =>
+    Promise.all(
+      [
+        [url, "/version"],
+        [peer, "/version"],
+        [metrics, "/metrics"],
+      ].map(async ([base = "", path = ""]) => (await send(base, path, { headers })).status),
+    );
+  const browser = { "User-Agent": "Mozilla/5.0" };
+  expect(await ask({ Origin: "http://other.test" })).toEqual([403, 403, 403]);
+  expect(await ask({ Origin: "http://good.test" })).toEqual([200, 403, 403]);
+  expect(await ask({ ...browser, Host: "other.test" })).toEqual([421, 421, 421]);
+  for (const Host of ["own.test", hostname()])
+    expect(await ask({ ...browser, Host })).toEqual([200, 200, 200]);
+  expect(await ask({ "User-Agent": "curl/8.14.1", Host: "other.test" })).toEqual([200, 200, 200]);
+
+  const session = connect(url);
+  onTestFinished(() => session.destroy());
+  const [head] = await once(
+    session.request({ ":path": "/version", origin: "http://other.test" }),
+    "response",
+  );
+  expect(head).toMatchObject({ ":status": 403 });
+  await put(openClient(url));
 });
 
 test("a member enforces the limits that its flags set", async () => {

@@ -39,7 +39,7 @@ export const NO_QUOTA: SuppliedSettings = { "quota-backend-bytes": -1 };
  * check, because they vary by release.
  */
 const AGENT_READ_SETTINGS =
-  /^(?:name|(?:data|wal)-dir|initial-cluster|force-new-cluster|proxy|cors|quota-backend-bytes|auto-compaction-.*|cipher-suites|tls-m..-version|self-signed-cert-validity|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|(?:experimental-)?peer-|client-|proxy-).*)$/;
+  /^(?:name|(?:data|wal)-dir|initial-cluster|force-new-cluster|proxy|cors|host-whitelist|quota-backend-bytes|auto-compaction-.*|cipher-suites|tls-m..-version|self-signed-cert-validity|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|(?:experimental-)?peer-|client-|proxy-).*)$/;
 /** With a join URL, the agent chooses these itself. Otherwise it needs them to see which cluster the member would found. */
 const FOUNDING_SETTINGS = /^initial-cluster-(?:state|token)$/;
 const SPACE_SETTINGS = /^(?:quota-backend-bytes|auto-compaction-.*)$/;

@@ -5,15 +5,19 @@
 import { type ApiResponse, type HeaderList, plainError } from "./response.ts";
 
 const ANY_ORIGIN = buildCorsHeaders("*");
+const NO_HEADERS: HeaderList = [];
 
 export class HostAndOriginPolicy {
-  readonly #origins: ReadonlySet<string> | undefined;
+  readonly #allowsAnyOrigin: boolean;
+  readonly #isListedOrigin: (origin: string) => boolean;
   readonly #hosts: ReadonlySet<string> | undefined;
 
-  /** A list that is empty or contains `*` allows everything. */
+  /** `*` allows everything. So does an empty whitelist, whereas an empty `cors` allows nothing. */
   constructor(cors: readonly string[], hostWhitelist: readonly string[]) {
-    this.#origins = toAllowList(cors);
-    this.#hosts = toAllowList(hostWhitelist);
+    this.#allowsAnyOrigin = cors.includes("*");
+    this.#isListedOrigin = createOriginFilter(cors);
+    this.#hosts =
+      hostWhitelist.length === 0 || hostWhitelist.includes("*") ? undefined : new Set(hostWhitelist);
   }
 
   /** Returns an error response if the Host header is not whitelisted (DNS rebinding, CVE-2018-5702). */
@@ -25,14 +29,18 @@ export class HostAndOriginPolicy {
 
   /** Returns no headers for an origin that is not allowed. */
   corsHeaders(origin: string): HeaderList {
-    if (this.#origins === undefined) return ANY_ORIGIN;
-    return this.#origins.has(origin) ? buildCorsHeaders(origin) : [];
+    if (this.#allowsAnyOrigin) return ANY_ORIGIN;
+    return this.#isListedOrigin(origin) ? buildCorsHeaders(origin) : NO_HEADERS;
   }
 }
 
-/** Returns undefined if the list allows everything. */
-function toAllowList(list: readonly string[]): ReadonlySet<string> | undefined {
-  return list.length === 0 || list.includes("*") ? undefined : new Set(list);
+/** Returns a test for the origins that `--cors` allows. */
+export function createOriginFilter(cors: readonly string[]): (origin: string) => boolean {
+  if (cors.includes("*")) return () => true;
+  // The flag requires a port, but a browser leaves out 80 and 443.
+  const urls = cors.filter((url) => url.startsWith("http") && URL.canParse(url));
+  const origins = new Set([...cors, ...urls.map((url) => new URL(url).origin)]);
+  return (origin) => origins.has(origin);
 }
 
 function buildCorsHeaders(origin: string): HeaderList {
@@ -47,7 +55,7 @@ function buildCorsHeaders(origin: string): HeaderList {
 }
 
 /** Removes the port like Go's `net.SplitHostPort`. A host that cannot be split is returned unchanged. */
-function removePort(host: string): string {
+export function removePort(host: string): string {
   const match = /^(?:\[([^[\]]*)\]|([^:[\]]*)):[^:[\]]*$/.exec(host);
   return match === null ? host : (match[1] ?? match[2] ?? "");
 }

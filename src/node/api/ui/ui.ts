@@ -27,6 +27,7 @@ import {
   renderPageResponse,
 } from "#net/web/page.ts";
 import { parseForm } from "#net/web/parse-form.ts";
+import { isSameOrigin } from "../http/browser-policy.ts";
 import { IncomingRequest, isEncrypted } from "../http/request.ts";
 import { type HeaderList, plainError } from "../http/response.ts";
 import { sendResponse } from "../http/send.ts";
@@ -140,8 +141,10 @@ export class Ui {
 
   #createApp(): Hono<{ Bindings: HttpBindings }> {
     const app = new Hono<{ Bindings: HttpBindings }>();
+    // Browsers send Origin with every POST. Not even a page that `--cors` allows may use the session's cookie.
     app.use(async (c, next) => {
-      if (c.req.method === "GET" || c.req.method === "HEAD" || isSameOrigin(c.env.incoming)) return next();
+      if (c.req.method === "GET" || c.req.method === "HEAD" || isSameOrigin(c.env.incoming.headers))
+        return next();
       return this.#sendErrorPage(
         c,
         403,
@@ -392,13 +395,6 @@ function buildUiSessionCookie(
 }
 
 const getCookieName = (clusterId: bigint): string => `quorate-${clusterId.toString(16)}`;
-
-/** Protects against cross-site requests by checking Origin, which browsers send with every POST. */
-function isSameOrigin(incoming: IncomingMessage): boolean {
-  const { origin = "" } = incoming.headers;
-  const own = `http://${incoming.headers.host ?? ""}`;
-  return URL.canParse(origin) && URL.canParse(own) && new URL(origin).host === new URL(own).host;
-}
 
 /**
  * Renders the sign-in form.

@@ -57,8 +57,8 @@ test("without flags, a node has etcd's defaults", () => {
     enableV2: false,
     uiWrite: false,
     v2Deprecation: "not-yet",
-    cors: ["*"],
-    hostWhitelist: ["*"],
+    cors: [],
+    hostWhitelist: [],
     tlsMinVersion: "TLSv1.2",
     tlsMaxVersion: undefined,
     raftReadTimeoutMs: 5000,
@@ -310,13 +310,15 @@ test.each(["--enable-log-rotation", "--log-rotation-config-json={}"])(
 describe("the settings of etcd 3.6 and 3.7", () => {
   /** The help describes these defaults instead of giving their values. Our `--log-format` is json except on a terminal. */
   const DESCRIBED = /^--(?:data-dir|max-concurrent-streams|log-format)=|=$/;
+  /** etcd lets every website in. */
+  const STRICTER = /^--(?:cors|host-whitelist)=/;
 
   test.each(["3.6.14", "3.7.1"])("every flag in the help of %s exists, with its default", (release) => {
     const recorded = readFileSync(join(import.meta.dirname, `recorded/etcd-${release}.txt`), "utf8");
     const pin = `--cluster-version=${release.slice(0, 3)}`;
     for (const line of recorded.trimEnd().split("\n")) {
       expect(Object.keys(NODE_FLAGS)).toContain(line.slice(2, line.indexOf("=")));
-      if (DESCRIBED.test(line)) continue;
+      if (DESCRIBED.test(line) || STRICTER.test(line)) continue;
       expect(config(pin, "--advertise-client-urls=http://localhost:2379", line)).toEqual(config(pin));
     }
   });

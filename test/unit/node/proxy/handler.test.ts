@@ -128,13 +128,17 @@ describe("the proxy", () => {
     expect(member.seen[0]?.headers.slice(0, 2)).toEqual(["Host", "x.test:9"]);
   });
 
-  test("repeats the member's CORS headers beside its own, as etcd does", async () => {
+  test("replaces the member's CORS headers with its own, and does not forward Origin", async () => {
     const member = await openMember((_incoming, outgoing) => {
-      outgoing.writeHead(200, { "Access-Control-Allow-Origin": "*" }).end();
+      outgoing.writeHead(200, { "Access-Control-Allow-Origin": "http://member.test" }).end();
     });
     const { port } = await openProxy([member.url]);
-    const text = await exchange(port, "GET /a HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n");
-    expect(text.match(/Access-Control-Allow-Origin: \*/g)).toHaveLength(2);
+    const text = await exchange(
+      port,
+      "GET /a HTTP/1.1\r\nHost: q\r\nOrigin: http://page.test\r\nConnection: close\r\n\r\n",
+    );
+    expect(text.match(/Access-Control-Allow-Origin: .*/g)).toEqual(["Access-Control-Allow-Origin: *"]);
+    expect(member.seen[0]?.headers).not.toContain("Origin");
   });
 
   test("relays HEAD and 204 responses without a body", async () => {

@@ -6,7 +6,8 @@ import type { Server } from "./lockstep.ts";
 
 /** Starts a server and reads its identity. */
 export async function startServer(lab: Lab, binaries: EtcdBinaries): Promise<Server> {
-  const { clientUrl, peerUrl, clientPort } = await startSingleMember(lab, binaries, "m");
+  // This is etcd's default, but not a node's.
+  const { clientUrl, peerUrl, clientPort } = await startSingleMember(lab, binaries, "m", ["--cors=*"]);
   const answer = await fetch(`${clientUrl}/v2/members`);
   const { members } = (await answer.json()) as { members: { id: string }[] };
   const id = members[0]?.id;

@@ -29,8 +29,13 @@ function getCorsHeaders(response: Response): Record<string, string> {
   return Object.fromEntries([...response.headers].filter(([name]) => name.startsWith("access-control")));
 }
 
-test("CORS allows every origin by default", async () => {
-  const { url } = await serveApi();
+test("without --cors, no response has CORS headers", async () => {
+  const { url } = await serveApi({ cors: [] });
+  expect(getCorsHeaders(await fetch(`${url}/version`))).toEqual({});
+});
+
+test("--cors '*' allows every origin", async () => {
+  const { url } = await serveApi({ cors: ["*"] });
   for (const path of ["/version", "/v2/keys/none", "/nope", "/v2/keys//x"]) {
     expect(getCorsHeaders(await fetch(`${url}${path}`, { redirect: "manual" }))).toEqual(CORS);
   }
