@@ -25,9 +25,6 @@ const OTHER_VARIABLES: readonly string[] = ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", 
 /** These commands ignore `ETCDCTL_API`, because a member's files serve both APIs. */
 const FILE_COMMANDS: readonly string[] = ["backup", "snapshot", "wal"];
 /** etcdctl's commands for v2 keys. They are not mapped to v3 commands, because the two APIs have separate keys. */
-const V2_COMMAND = /^(?:set|setdir|mk|mkdir|update|updatedir|ls|rm|rmdir|exec-watch)$/;
-const V2_HINT =
-  "that is a command for v2 keys: use put, get and del for v3 keys, or etcd's own `ETCDCTL_API=2 etcdctl` with members that have --enable-v2";
 const V2_API_HINT =
   "unset ETCDCTL_API, or use etcd's own etcdctl, whose v2 commands work with nodes that have --enable-v2";
 
@@ -53,8 +50,9 @@ export async function runCtl(
   if ("commands" in entry) {
     if (unknown === undefined) return help(name, entry);
     const near = suggestName("", unknown, Object.keys(entry.commands));
-    const isV2 = entry === CTL_ROOT && V2_COMMAND.test(unknown);
-    const hint = isV2 ? V2_HINT : `${near ?? ""} Run '${name} --help' for usage.`.trim();
+    const { ETCD_COMMANDS } = await import("#cli/support/etcd-commands.ts");
+    const equivalent = entry === CTL_ROOT ? ETCD_COMMANDS.get(unknown) : undefined;
+    const hint = equivalent ?? `${near ?? ""} Run '${name} --help' for usage.`.trim();
     return fail(ExitCode.error, `unknown command ${goQuote(unknown)} for ${goQuote(name)}`, hint);
   }
   const command = await entry.load();

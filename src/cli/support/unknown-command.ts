@@ -4,6 +4,7 @@ import { CTL_COMMANDS } from "#cli/ctl/commands.ts";
 import { UsageError } from "#lib/errors.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
+import { ETCD_COMMANDS } from "./etcd-commands.ts";
 
 const START =
   "use `quorate up` for a local cluster, `quorate serve` for the service, or `quorate node` for a member";
@@ -13,8 +14,8 @@ const START =
  * `quorate ctl`.
  */
 const POINTERS: ReadonlyMap<string, string> = new Map([
+  ...ETCD_COMMANDS,
   ["health", "use `quorate ctl endpoint health`, or `quorate doctor` to find the cause of a problem"],
-  ["hashkv", "use `quorate ctl endpoint hashkv`"],
   ["compact", "use `quorate ctl compaction`"],
   ["set", "use `quorate ctl put`"],
   ["delete", "use `quorate ctl del` for a key, or `quorate token delete` for a token"],
@@ -22,9 +23,7 @@ const POINTERS: ReadonlyMap<string, string> = new Map([
   ["create", "use `quorate new` to create a token"],
   ["start", START],
   ["run", START],
-  ["check", "use `quorate doctor`, or etcd's own `etcdctl check` to measure performance"],
-  ["make-mirror", "use etcd's own `etcdctl make-mirror`, which works with quorate"],
-  ["migrate", "see `quorate docs cluster/migrate`"],
+  ["proxy", "use `quorate node --proxy on`"],
   ["etcd", "use `quorate node`, which takes etcd's flags"],
   ["etcdctl", "use `quorate ctl`, which has etcdctl's commands"],
   ["etcdutl", "use `quorate ctl snapshot`"],

@@ -40,6 +40,18 @@ export interface LogNote {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
+const USE_PROXY =
+  "use `quorate node --proxy on --initial-cluster NAME=PEER_URL,… --listen-client-urls URL`, or --discovery-srv in place of the list (see `quorate docs reference/proxy`)";
+
+/** The subcommands of the `etcd` program, with advice on what takes their place. */
+export const PROXY_COMMANDS: ReadonlyMap<string, string> = new Map([
+  ["gateway", USE_PROXY],
+  [
+    "grpc-proxy",
+    `${USE_PROXY}; for caching or namespaces, keep \`etcd grpc-proxy\`, which works with quorate`,
+  ],
+]);
+
 /**
  * Parses a command line as etcd does.
  * @throws UsageError for an invalid flag; RefusedError not_a_flag for a positional argument.
@@ -50,7 +62,9 @@ export function readEtcdFlags(flags: FlagTable, argv: readonly string[]): GivenF
   if (extra === undefined) return isHelp ? "help" : given;
   const isBoolean = extra === "true" || extra === "false";
   const hint = isBoolean ? `write a boolean flag as --NAME=${extra}` : "flags begin with --";
-  throw new RefusedError("not_a_flag", `'${extra}' is not a valid flag`, { advice: hint });
+  throw new RefusedError("not_a_flag", `'${extra}' is not a valid flag`, {
+    advice: PROXY_COMMANDS.get(extra) ?? hint,
+  });
 }
 
 /**

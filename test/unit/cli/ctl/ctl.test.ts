@@ -78,6 +78,14 @@ test("ctl does not suggest get for the v2 command set", async () => {
   expect(await ctl("set a b")).toEqual([1, expect.stringContaining("hint: that is a command for v2 keys")]);
 });
 
+test.for([
+  ["check", "etcdctl check"],
+  ["make-mirror", "etcdctl make-mirror"],
+  ["hashkv", "endpoint hashkv"],
+] as const)("ctl names the equivalent of etcd's %s", async ([word, advice]) => {
+  expect(await ctl(word)).toEqual([1, expect.stringContaining(advice)]);
+});
+
 test.each(["add a", "update 8e9e05c52164694d"])(
   "member %s takes its peer URLs only once",
   async (command) => {

@@ -69,6 +69,10 @@ describe("the command line", () => {
     },
   );
 
+  test.each(["gateway", "grpc-proxy"])("etcd's subcommand %s gets the advice to use --proxy", (word) => {
+    expect(() => parse(word, "start", "--endpoints=a:2379")).toThrow("use `quorate node --proxy on ");
+  });
+
   test("parsing stops at -h or --help, and a trailing -- is accepted", () => {
     expect(parse("--name=x", "-h", "--nonsense")).toBe("help");
     expect(parse("--help")).toBe("help");
