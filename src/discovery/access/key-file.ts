@@ -2,7 +2,7 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import type { Logger } from "pino";
 import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
-import { loadWithReload } from "#net/pki/reloading.ts";
+import { loadKeysWithReload } from "#net/pki/reload-keys.ts";
 import { isLabel, LABEL_SYNTAX } from "../rules/check-settings.ts";
 import { isGuessable } from "../rules/guessable-key.ts";
 
@@ -42,7 +42,11 @@ export class KeyFile implements KeySet {
 
   /** @throws EnvironmentError if the file is unreadable or invalid. */
   constructor(path: string, logger: Logger) {
-    this.#read = loadWithReload([path], ([content]) => parseKeys(path, String(content)), logger, "key");
+    this.#read = loadKeysWithReload(
+      path,
+      (content, onInvalid) => parseKeys(path, String(content), onInvalid),
+      logger,
+    );
   }
 
   findKeyName(key: string | undefined): string | undefined {
@@ -94,27 +98,42 @@ export function hashKey(key: string): Buffer {
   return hash("sha256", key, "buffer");
 }
 
-/** Parses a key file. A name may have several keys, so that a key can be replaced without downtime. */
-export function parseKeys(path: string, content: string): readonly NamedKey[] {
+/**
+ * Parses a key file. A name may have several keys, so that a key can be replaced without downtime.
+ * @param onInvalid Gets the error of each invalid line, which is then skipped. Without it, the first error is thrown.
+ */
+export function parseKeys(
+  path: string,
+  content: string,
+  onInvalid?: (error: Error) => void,
+): readonly NamedKey[] {
   const keys = new Map<string, NamedKey>();
   for (const [at, line] of content.split("\n").entries()) {
     const [name = "", key, comment = "#"] = line.trim().split(/\s+/);
     if (name === "" || name.startsWith("#")) continue;
-    const invalid = (problem: string, options?: AdviceOptions): Error =>
-      new EnvironmentError("key_unusable", `key file ${path}, line ${at + 1}: ${problem}`, options);
-    if (key === undefined || !comment.startsWith("#"))
-      throw invalid("expected NAME KEY, separated by a space");
-    if (!isLabel(name)) throw invalid(`expected a name of ${LABEL_SYNTAX}`);
-    if (!isKey(key))
-      throw invalid("expected a key of 16 to 256 ASCII characters", {
+    const reject = (problem: string, options?: AdviceOptions): void => {
+      const error = new EnvironmentError(
+        "key_unusable",
+        `key file ${path}, line ${at + 1}: ${problem}`,
+        options,
+      );
+      if (onInvalid === undefined) throw error;
+      onInvalid(error);
+    };
+    if (key === undefined || !comment.startsWith("#")) reject("expected NAME KEY, separated by a space");
+    else if (!isLabel(name)) reject(`expected a name of ${LABEL_SYNTAX}`);
+    else if (!isKey(key))
+      reject("expected a key of 16 to 256 ASCII characters", {
         advice: "create one with `head -c 24 /dev/urandom | base64`",
       });
-    if (keys.has(key))
-      throw invalid("an earlier line has the same key", { advice: "give each name its own key" });
-    if (keys.size === KEYS_MAX)
-      throw invalid(`there are more than ${KEYS_MAX} keys`, { advice: "remove the unused ones" });
-    const isStrong = key.length >= STRONG_LENGTH_MIN && !isGuessable(key);
-    keys.set(key, { name, key, digest: hashKey(key), isStrong });
+    else if (keys.has(key))
+      reject("an earlier line has the same key", { advice: "give each name its own key" });
+    else if (keys.size === KEYS_MAX)
+      reject(`there are more than ${KEYS_MAX} keys`, { advice: "remove the unused ones" });
+    else {
+      const isStrong = key.length >= STRONG_LENGTH_MIN && !isGuessable(key);
+      keys.set(key, { name, key, digest: hashKey(key), isStrong });
+    }
   }
   return [...keys.values()];
 }

@@ -22,9 +22,8 @@ export function loadWithReload<T>(
   paths: readonly string[],
   make: (contents: readonly Buffer[]) => T,
   logger: Logger | undefined,
-  kind: FileKind = "certificate",
 ): Reloading<T> {
-  const read = (): Buffer[] => paths.map((path) => readPkiFile(kind, path));
+  const read = (): Buffer[] => paths.map(readCertificateFile);
   let contents = read();
   let value = make(contents);
   let lastProblem = "";
@@ -36,14 +35,14 @@ export function loadWithReload<T>(
       value = make(found);
       contents = found;
       lastProblem = "";
-      logger?.info(
-        { files: paths },
-        `${kind} files changed; new ${kind === "key" ? "requests" : "connections"} use them`,
-      );
+      logger?.info({ files: paths }, "certificate files changed; new connections use them");
     } catch (error) {
       const problem = getErrorMessage(error);
       if (problem !== lastProblem) {
-        logger?.error({ error: problem }, `changed ${kind} files cannot be used; the old ones stay in use`);
+        logger?.error(
+          { error: problem },
+          "changed certificate files cannot be used; the old ones stay in use",
+        );
       }
       lastProblem = problem;
     }

@@ -1,5 +1,5 @@
 /** Keys, the event log and the admin API. test/release/guides/service-keys.md runs the real clients. */
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import * as fc from "fast-check";
@@ -8,6 +8,7 @@ import { parseKeys } from "#discovery/access/key-file.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { TokenList } from "#discovery-api/messages/admin-api.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { fakeConnection, form } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
@@ -81,7 +82,7 @@ test("a bearer token may be a whole line of the key file, as in the form", async
   expect(await wrong.text()).toContain("the given key is not valid");
 });
 
-test("a changed key file applies at once, and a broken one changes nothing", async () => {
+test("a changed key file applies at once, and only its valid lines count", async () => {
   const { status, newKeyFile, logged } = await open();
   const statusesWith = async (content: string) => {
     writeFileSync(newKeyFile, content);
@@ -89,10 +90,19 @@ test("a changed key file applies at once, and a broken one changes nothing", asy
     return [await status("GET", "/new", TEAM), await status("GET", "/new", OTHER)];
   };
   expect(await statusesWith(`team-b ${OTHER}`)).toEqual([401, 200]);
-  expect(await statusesWith(TEAM)).toEqual([401, 200]);
+  expect(await statusesWith(TEAM)).toEqual([401, 401]);
+  expect(await statusesWith(`${OTHER}\nteam-a ${TEAM}`)).toEqual([200, 401]);
   expect(await statusesWith("")).toEqual([401, 401]);
   expect(logged.join("")).toContain("line 1: expected NAME KEY");
   expect(logged.join("")).not.toContain("secret");
+});
+
+test("without its key file, the service accepts no key, and still needs one", async () => {
+  const { status, newKeyFile } = await open();
+  stopClock("Date");
+  rmSync(newKeyFile);
+  vi.advanceTimersByTime(60_000);
+  for (const key of [TEAM, ""]) expect(await status("GET", "/new", key)).toBe(401);
 });
 
 test.each([
