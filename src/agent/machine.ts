@@ -11,7 +11,7 @@ import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
 import type { FoundedCluster } from "#etcd-core/members/founding.ts";
 import type { AgentApi, PieceQuery } from "./rules/agent-api.ts";
 import type { AgentState, NonceMark } from "./rules/agent-state.ts";
-import type { BackupState, KeySummary, LeaseSummary, PrefixOrder } from "./rules/backups/restored-keys.ts";
+import type { KeySummary, LeaseSummary, PrefixOrder, PreviewOrder } from "./rules/backups/restored-keys.ts";
 import type { Contact } from "./rules/contact.ts";
 import type { RevocationGap } from "./rules/etcd-releases.ts";
 import type {
@@ -26,7 +26,7 @@ import type {
 import type { PeerProbeResult } from "./rules/machine-survey.ts";
 import type { ProgramVersion } from "./rules/membership/check-version.ts";
 import type { RunningCluster } from "./rules/membership/survey.ts";
-import type { AppliedPieces, BackupOrigin } from "./rules/recovery/recovery-request.ts";
+import type { AppliedPieces, BackupOrigin, Carryover } from "./rules/recovery/recovery-request.ts";
 import type { MaintenanceWindow } from "./rules/space.ts";
 
 export interface Machine {
@@ -224,7 +224,7 @@ export interface Disk {
 
 /** Opens backups beside the member, which may run. `AgentApi` describes the calls. */
 export interface Previews {
-  previewLeases(backup: BackupState, signal: AbortSignal): Promise<LeaseSummary>;
+  previewLeases(backup: PreviewOrder, signal: AbortSignal): Promise<LeaseSummary>;
   restorePrefix(order: PrefixOrder, signal: AbortSignal): Promise<KeySummary>;
   discard(id: string): Promise<void>;
 }
@@ -237,6 +237,8 @@ export interface BuildOptions {
   readonly source:
     | { readonly type: "data"; readonly folder?: string | undefined }
     | { readonly type: "backup" };
+  /** Set if a backup is combined with the stopped member's users and leases. */
+  readonly carryover?: Carryover | undefined;
   /** The new cluster, whose only member is this machine. */
   readonly cluster: FoundedCluster;
   /** The new cluster's first revision. The build fails unless that is above the source's. */

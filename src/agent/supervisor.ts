@@ -28,7 +28,7 @@ import type {
   RestartResult,
 } from "./rules/agent-api.ts";
 import { type Greeting, recordAttempt, rememberLearner } from "./rules/agent-state.ts";
-import type { BackupState, KeySummary, LeaseSummary, PrefixOrder } from "./rules/backups/restored-keys.ts";
+import type { KeySummary, LeaseSummary, PrefixOrder, PreviewOrder } from "./rules/backups/restored-keys.ts";
 import { holdBackup } from "./rules/backups/retention.ts";
 import type { Readiness } from "./rules/health/readiness.ts";
 import {
@@ -172,7 +172,7 @@ export class Supervisor implements AgentApi {
     return this.#local.backups.takeNow(request);
   }
 
-  previewLeases(backup: BackupState): Promise<LeaseSummary> {
+  previewLeases(backup: PreviewOrder): Promise<LeaseSummary> {
     const summary = this.#machine.previews.previewLeases(backup, this.#stopping.signal);
     return this.#local.noteDamage(backup, summary);
   }

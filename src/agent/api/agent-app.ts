@@ -19,12 +19,12 @@ import type { MachineStatus } from "../rules/machine-status.ts";
 import {
   ATTEMPT,
   BACKUP_REQUEST,
-  BACKUP_STATE,
   CALL_BACK_REQUEST,
   GREETING,
   INSPECTION_QUERY,
   PREFIX_ID,
   PREFIX_ORDER,
+  PREVIEW_ORDER,
   RECOVERY_ORDER,
   RESTART_ORDER,
 } from "../rules/schemas.ts";
@@ -92,7 +92,7 @@ export function createAgentApp(api: AgentApi, identify: MiddlewareHandler<Env>, 
   });
   app.post("/v1/back-up", async (c) => respond(c, await api.backUp(await readJson(c, BACKUP_REQUEST))));
   app.post("/v1/preview-leases", async (c) =>
-    respond(c, await api.previewLeases(await readJson(c, BACKUP_STATE))),
+    respond(c, await api.previewLeases(await readJson(c, PREVIEW_ORDER))),
   );
   app.post("/v1/restore-prefix", async (c) =>
     respond(c, await api.restorePrefix(await readJson(c, PREFIX_ORDER))),

@@ -13,8 +13,15 @@ import { listAgentAddresses, toContact } from "../rules/contact.ts";
 import { GENERATION_REVISIONS } from "../rules/lineage.ts";
 import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
 import type { Attempt, AttemptStep } from "../rules/recovery/attempt.ts";
+import { needsPresent } from "../rules/recovery/carryover.ts";
 import { confirmPlan, createLineage } from "../rules/recovery/confirm-plan.ts";
-import { formatCommand, formatExactCommand, type RecoveryOrder } from "../rules/recovery/recovery-request.ts";
+import {
+  formatCommand,
+  formatExactCommand,
+  LEASES_FLAG,
+  type RecoveryOrder,
+  USERS_FLAG,
+} from "../rules/recovery/recovery-request.ts";
 import type { LocalState } from "../state/local-state.ts";
 import { withScope } from "../system/abort.ts";
 
@@ -157,13 +164,17 @@ export class AttemptDriver {
       source.backup === undefined
         ? ({ type: "data", folder: source.folder } as const)
         : ({ type: "backup" } as const);
+    const { carryover: planned } = this.#order;
+    const carryover = planned && needsPresent(planned) ? planned : undefined;
     const leftIds = await withAdvice(
       disk.build(
-        { source: from, cluster: this.#cluster, revision: generation * GENERATION_REVISIONS },
+        { source: from, carryover, cluster: this.#cluster, revision: generation * GENERATION_REVISIONS },
         signal,
       ),
       "cannot build the new cluster",
-      "repair that, or choose other data with `quorate recover --from` or `quorate restore --time`",
+      carryover === undefined
+        ? "repair that, or choose other data with `quorate recover --from` or `quorate restore --time`"
+        : `repair that, or choose another --time; if the present data is the cause, add ${USERS_FLAG} ${LEASES_FLAG}`,
     );
     const members = this.#cluster.members.map((each) => ({
       ...each,

@@ -6,16 +6,23 @@ import { join } from "node:path";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { BackupStoreAccess } from "../backup/backup-store.ts";
-import { estimateFetchMemoryMib, PIECES_MEMORY_MIB, runBackupJob, runJob } from "../backup/jobs/run-job.ts";
+import {
+  estimateFetchMemoryMib,
+  estimateMemoryMib,
+  PIECES_MEMORY_MIB,
+  runBackupJob,
+  runJob,
+} from "../backup/jobs/run-job.ts";
 import type { Previews } from "../machine.ts";
 import { withDiskErrors } from "../member/data/data-location.ts";
+import { statData } from "../member/data/member-files.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import type {
-  BackupState,
   KeySummary,
   LeaseSummary,
   PrefixOrder,
   PrefixStep,
+  PreviewOrder,
 } from "../rules/backups/restored-keys.ts";
 import type { BackupOrigin } from "../rules/recovery/recovery-request.ts";
 
@@ -51,9 +58,14 @@ export class BackupPreviews implements Previews {
     this.#settings = settings;
   }
 
-  async previewLeases({ name, origin, reach }: BackupState, signal: AbortSignal): Promise<LeaseSummary> {
-    const input = { ...this.#disk.readAccess(origin), name, reach };
-    const limits = { memoryMib: estimateFetchMemoryMib(reach) };
+  async previewLeases(
+    { name, origin, reach, present }: PreviewOrder,
+    signal: AbortSignal,
+  ): Promise<LeaseSummary> {
+    const settings = this.#settings;
+    const input = { ...this.#disk.readAccess(origin), name, reach, present, settings };
+    const presentMib = present === undefined ? 0 : estimateMemoryMib(statData(settings.member).bytes);
+    const limits = { memoryMib: estimateFetchMemoryMib(reach) + presentMib };
     const id = randomBytes(16).toString("hex");
     this.#open(id, signal);
     const summary = await this.#run(id, (preview) =>

@@ -11,20 +11,29 @@ import {
   explainShortfall,
   getReachTime,
 } from "../rules/backups/restore-target.ts";
-import { explainGuesses, type KeyGroup, type LeaseSummary } from "../rules/backups/restored-keys.ts";
+import {
+  type Differences,
+  explainGuesses,
+  type KeyGroup,
+  type LeaseSummary,
+} from "../rules/backups/restored-keys.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import { isReplaced } from "../rules/lineage.ts";
 import { type DataStatus, isServing, type ListedBackup } from "../rules/machine-status.ts";
 import { type AnsweringMachine, describeSilence, type MachineSurvey } from "../rules/machine-survey.ts";
 import { compareNames } from "../rules/members.ts";
+import { chooseCarryover, keepsUsers } from "../rules/recovery/carryover.ts";
 import { nameSource } from "../rules/recovery/choose-source.ts";
 import type { FullPlan } from "../rules/recovery/confirm-plan.ts";
 import type { RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
 import {
+  type Carryover,
   formatTime,
   getTarget,
+  LEASES_FLAG,
   type RecoveryRequest,
   type RestoreTarget,
+  USERS_FLAG,
 } from "../rules/recovery/recovery-request.ts";
 import { isAheadOfMembers, type RecoverySource } from "../rules/recovery/recovery-source.ts";
 
@@ -257,6 +266,7 @@ export function formatPlan(
   leases?: LeaseSummary,
 ): readonly string[] {
   const { source, size, backsUp } = plan;
+  const carryover = chooseCarryover(plan, request);
   const others = plan.joins.filter(({ obstacle }) => obstacle === undefined);
   const joining =
     others.length === 0 || size === 1
@@ -267,14 +277,57 @@ export function formatPlan(
     ...(source.backup === undefined ? [] : [`Its keys will be those of ${describeReach(source.backup)}.`]),
     ...(request.time === "latest" && request.revision === undefined ? [LATEST_HAS_MISTAKES] : []),
     describeLoss(plan, request, now),
-    ...(source.backup === undefined ? [] : [USERS_GO_BACK, ...describeLeases(leases)]),
+    ...(source.backup === undefined
+      ? []
+      : [...describeUsers(carryover, leases?.differences), ...describeLeases(carryover, leases)]),
     "The cluster is unavailable until the new one has started.",
     `${backsUp ? "The current state is backed up first, and each" : "Each"} machine keeps its current data in an aside-… folder.`,
     ...(request.time !== undefined && isServing(source.machine.member) ? [OFFER_PREFIX] : []),
   ];
 }
 
-function describeLeases(leases: LeaseSummary | undefined): readonly string[] {
+function describeUsers(
+  carryover: Carryover | undefined,
+  differences: Differences | undefined,
+): readonly string[] {
+  if (carryover === undefined) return [USERS_GO_BACK];
+  const offer = `For the backup's, add ${USERS_FLAG}.`;
+  if (differences === undefined)
+    return {
+      present: [`If users are enabled now, the present users and roles stay. ${offer}`],
+      fallback: [`The cluster gets the backup's users and roles, unless only the present ones are enabled.`],
+      backup: [USERS_GO_BACK],
+    }[carryover.users];
+  const { usersEnabled, changedUsers } = differences;
+  const { now, inBackup } = usersEnabled;
+  const changes =
+    changedUsers.count === 0
+      ? []
+      : [`Users and roles have ${formatKeys(changedUsers, "difference")} from the backup's.`];
+  if (now === inBackup && changes.length === 0) return [];
+  if (keepsUsers(carryover, usersEnabled))
+    return [
+      `The present users and roles stay${inBackup ? "" : ", although the backup has users turned off"}. ${offer}`,
+      ...changes,
+    ];
+  const effect = inBackup
+    ? ", which turns users ON"
+    : ", which turns users OFF, so EVERY CLIENT GETS FULL ACCESS";
+  return [`Users and roles go back to the full backup${now === inBackup ? "" : effect}.`, ...changes];
+}
+
+function describeLeases(
+  carryover: Carryover | undefined,
+  leases: LeaseSummary | undefined,
+): readonly string[] {
+  if (carryover?.checksLeases) {
+    const released = leases?.differences?.releasedKeys;
+    const offer = `To bring them back, and with them any lock to its former holder, add ${LEASES_FLAG}.`;
+    if (released === undefined) return [`Keys that have lost their lease since then are left out. ${offer}`];
+    return released.count === 0
+      ? []
+      : [`Left out, because they have lost their lease since then: ${formatKeys(released)}.`, offer];
+  }
   if (leases === undefined) return [`Every key that had a lease comes back with it. ${STOP_LOCK_HOLDERS}`];
   const { leasedKeys, guessedLeases } = leases;
   if (leasedKeys.count === 0) return [];
@@ -283,9 +336,9 @@ function describeLeases(leases: LeaseSummary | undefined): readonly string[] {
 }
 
 /** Formats a number of keys with their examples, such as `4 keys ("a", "b", "c", …)`. */
-export function formatKeys({ count, examples }: Omit<KeyGroup, "bytes">): string {
+export function formatKeys({ count, examples }: Omit<KeyGroup, "bytes">, noun = "key"): string {
   const shown = [...examples.map((key) => JSON.stringify(key)), ...(count > examples.length ? ["…"] : [])];
-  return `${plural(count, "key")} (${shown.join(", ")})`;
+  return `${plural(count, noun)} (${shown.join(", ")})`;
 }
 
 function describeSource({ data, backup }: RecoverySource, { origin }: RecoveryRequest): string {
@@ -302,8 +355,7 @@ function describeLoss(
   const { backup, data, machine } = source;
   if (isLossless)
     return "A majority's logs were compared, so no acknowledged write will be lost, except for keys of the old v2 API.";
-  if (origin?.keys !== undefined)
-    return "Everything that this cluster holds now WILL BE LOST, including its users.";
+  if (origin?.keys !== undefined) return "Every key that this cluster holds now WILL BE LOST.";
   if (backup !== undefined) {
     const span = backup.reach?.isRewound ? "" : ` of the ${formatAge(now - getReach(backup).time)}`;
     const loss = `Every write${span} since then WILL BE LOST, and so will all v2 keys.`;

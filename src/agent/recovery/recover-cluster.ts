@@ -18,6 +18,7 @@ import { hasLeader } from "../rules/machine-status.ts";
 import type { AnsweringMachine, MachineSurvey, SilentMember } from "../rules/machine-survey.ts";
 import { listVoters } from "../rules/members.ts";
 import type { Attempt } from "../rules/recovery/attempt.ts";
+import { chooseCarryover, findCarryoverProblem } from "../rules/recovery/carryover.ts";
 import { createOrder, type FullPlan } from "../rules/recovery/confirm-plan.ts";
 import { planRecovery, type RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
 import {
@@ -106,6 +107,8 @@ export async function recoverCluster(io: RecoveryIo, wanted: Omit<RecoveryReques
   if (decision.type === "no-answer" && hasCode(hints.error, "token_unknown"))
     throw new RecoveryBlockedError(decision, decision.problem, LOST_TOKEN_ADVICE);
   if (decision.type !== "plan") throw new RecoveryBlockedError(decision, decision.problem, decision.advice);
+  const unkept = findCarryoverProblem(decision, request);
+  if (unkept !== undefined) throw new RecoveryBlockedError(decision, unkept.problem, unkept.advice);
   const leases = await previewLeases(io, decision, request);
   printBlock(formatPlan(decision, request, clock.date(), leases));
 
@@ -137,12 +140,16 @@ export async function recoverCluster(io: RecoveryIo, wanted: Omit<RecoveryReques
  */
 async function previewLeases(
   { network, signal, print }: RecoveryIo,
-  { source: { machine, backup } }: FullPlan,
-  { time, origin }: RecoveryRequest,
+  plan: FullPlan,
+  request: RecoveryRequest,
 ): Promise<LeaseSummary | undefined> {
+  const { machine, backup } = plan.source;
+  const { time, origin } = request;
   if (time === undefined || backup === undefined) return undefined;
-  print(`${machine.name} is opening the backup, to see which keys have a lease`);
-  const state = { name: backup.name, origin, reach: getAppliedPieces(backup) };
+  print(`${machine.name} is opening the backup, to see its leases and users`);
+  const { clusterId = "", memberId = "" } = machine.data ?? {};
+  const present = chooseCarryover(plan, request) && { member: machine.member && { clusterId, memberId } };
+  const state = { name: backup.name, origin, reach: getAppliedPieces(backup), present };
   try {
     return await network.connect(machine.address, signal).previewLeases(state);
   } catch (cause) {

@@ -44,7 +44,7 @@ export class Rehearsal {
     const quotaBytes = Math.min(local.machine.policy.quotaBytes, Number.MAX_SAFE_INTEGER);
     // A trial start may have found another version since the status was read, and has taken a while.
     const time = local.machine.clock(signal).date();
-    return { ...status, obstacle, quotaBytes, programVersion: local.programVersion, time };
+    return { ...status, obstacle, quotaBytes, carriesOver: true, programVersion: local.programVersion, time };
   }
 
   /** Returns the first step that would fail, if any. */

@@ -1,7 +1,7 @@
 /** The calls at an agent's port. The supervisor implements them, and the client sends them. Pure. */
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Greeting } from "./agent-state.ts";
-import type { BackupState, KeySummary, LeaseSummary, PrefixOrder } from "./backups/restored-keys.ts";
+import type { KeySummary, LeaseSummary, PrefixOrder, PreviewOrder } from "./backups/restored-keys.ts";
 import type { Contact } from "./contact.ts";
 import type { ListedBackup, MachineStatus } from "./machine-status.ts";
 import type { ConnectionFailure } from "./machine-survey.ts";
@@ -27,8 +27,8 @@ export interface AgentApi {
    * call just takes another backup.
    */
   backUp(request: BackupRequest): Promise<ListedBackup>;
-  /** Fetches a moment from the backups, and finds the leases that a restore would bring back. It keeps nothing. */
-  previewLeases(backup: BackupState): Promise<LeaseSummary>;
+  /** Fetches a moment from the backups, and compares its leases and users with the present ones. It keeps nothing. */
+  previewLeases(backup: PreviewOrder): Promise<LeaseSummary>;
   /** Takes one step of the restore of a prefix, and returns what has become of its keys so far. */
   restorePrefix(order: PrefixOrder): Promise<KeySummary>;
   /** Ends that restore, even in the middle of a step, and removes its files. */

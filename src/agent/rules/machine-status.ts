@@ -70,6 +70,8 @@ export interface MachineStatus extends Contact {
   readonly obstacle?: Problem | undefined;
   /** The quota according to the member's settings. Only an inspection sets it. */
   readonly quotaBytes?: number | undefined;
+  /** Whether the agent follows an order's `carryover`, and does not just drop that field. Only an inspection sets it. */
+  readonly carriesOver?: boolean | undefined;
   /** Whether the machine has `--backup-to`. */
   readonly takesBackups: boolean;
   /** Whether it has `--backup-to none`. */

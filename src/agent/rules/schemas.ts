@@ -24,12 +24,14 @@ import type { BackupStatus } from "./backups/backup-status.ts";
 import type { PieceStatus, Reach } from "./backups/pieces.ts";
 import {
   type BackupState,
+  type Differences,
   EXAMPLES_MAX,
   KEY_STATES,
   type KeyGroup,
   type KeySummary,
   type LeaseSummary,
   type PrefixOrder,
+  type PreviewOrder,
 } from "./backups/restored-keys.ts";
 import type { Contact } from "./contact.ts";
 import type { Lineage, LogPosition, ReplacedCluster } from "./lineage.ts";
@@ -51,6 +53,7 @@ import { type AbortedAttempt, ATTEMPT_STEPS, type Attempt, type OpenAttempt } fr
 import type {
   AppliedPieces,
   BackupOrigin,
+  Carryover,
   RecoveryOrder,
   RecoveryRequest,
   ReportHint,
@@ -367,6 +370,7 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   obstacle: v.optional(defineObject<Problem>(PROBLEM_FIELDS)),
   quotaBytes: v.optional(COUNT),
   alarms: v.optional(defineList(v.object({ member: ID, type: NAME }))),
+  carriesOver: v.optional(v.boolean()),
   takesBackups: v.boolean(),
   declinesBackups: v.optional(v.boolean()),
   heldBackups: v.optional(defineList(BACKUP_NAME)),
@@ -416,6 +420,8 @@ const RECOVERY_REQUEST = defineObject<RecoveryRequest>({
   revision: v.optional(COUNT),
   origin: v.optional(BACKUP_ORIGIN),
   skipsBackup: v.optional(v.boolean()),
+  usersFromBackup: v.optional(v.boolean()),
+  leasesFromBackup: v.optional(v.boolean()),
   size: v.optional(SIZE),
   report: v.optional(REPORT_HINT),
 });
@@ -433,18 +439,30 @@ export const RECOVERY_ORDER = defineObject<RecoveryOrder>({
   }),
   backupTime: v.optional(TIME),
   reach: v.optional(APPLIED_PIECES),
+  carryover: v.optional(
+    defineObject<Carryover>({
+      users: v.picklist(["present", "fallback", "backup"]),
+      checksLeases: v.boolean(),
+    }),
+  ),
   isLossless: v.boolean(),
   replaces: IDS,
   machines: defineList(defineObject<RecoveryOrder["machines"][number]>({ ...CONTACT_FIELDS, instance: ID })),
 });
 
-export const BACKUP_STATE = defineObject<BackupState>({
+const BACKUP_STATE_FIELDS = {
   name: BACKUP_NAME,
   origin: v.optional(BACKUP_ORIGIN),
   reach: v.optional(APPLIED_PIECES),
-});
+};
+const BACKUP_STATE = defineObject<BackupState>(BACKUP_STATE_FIELDS);
 
 const MEMBER_IDS = v.object({ clusterId: ID, memberId: ID });
+
+export const PREVIEW_ORDER = defineObject<PreviewOrder>({
+  ...BACKUP_STATE_FIELDS,
+  present: v.optional(v.object({ member: v.optional(MEMBER_IDS) })),
+});
 
 export const PREFIX_ID = v.object({ id: ATTEMPT_ID });
 export const PREFIX_ORDER = defineObject<PrefixOrder>({
@@ -461,6 +479,13 @@ const KEY_COUNT_FIELDS = { count: COUNT, examples: defineList(NAME, EXAMPLES_MAX
 export const LEASE_SUMMARY = defineObject<LeaseSummary>({
   leasedKeys: v.object(KEY_COUNT_FIELDS),
   guessedLeases: COUNT,
+  differences: v.optional(
+    defineObject<Differences>({
+      releasedKeys: v.object(KEY_COUNT_FIELDS),
+      changedUsers: v.object(KEY_COUNT_FIELDS),
+      usersEnabled: v.object({ now: v.boolean(), inBackup: v.boolean() }),
+    }),
+  ),
 });
 
 export const KEY_SUMMARY: Schema<KeySummary> = v.object(

@@ -36,6 +36,7 @@ import { deriveBackupKeys } from "../backup/backup-format.ts";
 import type { BackupStoreAccess } from "../backup/backup-store.ts";
 import {
   estimateFetchMemoryMib,
+  estimateMemoryMib,
   JOB_MEMORY_MIB,
   PIECES_MEMORY_MIB,
   runBackupJob,
@@ -83,11 +84,6 @@ const HUNG_MS = 20_000;
  * backup.
  */
 const LISTED_MAX = 10_000;
-/**
- * A replay keeps an index of all revisions in memory. With tiny values, that index is several times as large as the
- * files.
- */
-const MEMORY_PER_STORED_BYTE = 6;
 
 export class MachineDisk implements Disk {
   readonly mark: Disk["mark"];
@@ -264,8 +260,10 @@ export class MachineDisk implements Disk {
     this.#prepareWork(target.dataDir, target.walDir);
     // Forget the cached inspection: if the build finds damage, the next plan must see it too.
     if (data !== undefined) this.#inspected.delete(data.dataDir);
-    const input = { ...options, source: data ?? this.#fetched, target, workFolder: this.workFolder };
-    const bytes = data === undefined ? measureFile(this.#fetched) : statData(data).bytes;
+    const present = this.#own;
+    const input = { ...options, source: data ?? this.#fetched, present, target, workFolder: this.workFolder };
+    const sourceBytes = data === undefined ? measureFile(this.#fetched) : statData(data).bytes;
+    const bytes = sourceBytes + (options.carryover === undefined ? 0 : statData(present).bytes);
     const leftIds = await runJob("buildCluster", input, signal, { memoryMib: estimateMemoryMib(bytes) });
     this.#warnOfQuota();
     return leftIds;
@@ -388,10 +386,6 @@ function measureFreeBytes(folder: string): number {
 
 function measureFile(path: string): number {
   return withDiskErrors("read the files of a recovery", () => statSync(path).size);
-}
-
-function estimateMemoryMib(storedBytes: number): number {
-  return JOB_MEMORY_MIB + Math.ceil((MEMORY_PER_STORED_BYTE * storedBytes) / 2 ** 20);
 }
 
 function removeAll(paths: readonly string[]): void {

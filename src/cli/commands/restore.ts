@@ -25,6 +25,8 @@ key, and it skips keys with a lease, such as locks.
 Without --prefix, the command stops the members, backs up their current state, and starts a new
 cluster with the keys that it had at TIME. That works on a healthy cluster as well as on a broken
 one. The new cluster lacks every later write, but the old data is moved aside, not deleted.
+If users are enabled, they stay as they are now, and a key with a lease only comes back if it still
+has that lease.
 
 TIME is a time with its zone, such as 2026-01-31T08:09:00Z, or an age, such as '10m ago'. To see how
 far back you can go, run \`quorate backup list\`. "latest" is only a few seconds old, so it includes
@@ -48,6 +50,12 @@ export const restore = defineCommand({
       ),
       "from-cluster": text("join URL of another cluster whose backups to restore", "", "JOIN_URL"),
       "skip-backup": withoutVariable(boolean("do not back up the current state first")),
+      "users-from-backup": withoutVariable(
+        boolean("take the backup's users and roles, even if that turns users off"),
+      ),
+      "leases-from-backup": withoutVariable(
+        boolean("also bring back keys that have lost their lease, such as released locks"),
+      ),
     },
     "Only some keys": {
       prefix: withoutVariable(
@@ -69,12 +77,20 @@ export const restore = defineCommand({
     const origin = parseOrigin(values.backupFrom, values.fromCluster, resolveJoinUrl(values));
     const { prefix, overwrite: overwrites } = values;
     if (prefix !== "") return runPrefixRestore(values, { ...target, origin, prefix, overwrites });
-    return runRecovery(values, { ...target, origin, skipsBackup: values.skipBackup });
+    const { skipBackup: skipsBackup, usersFromBackup, leasesFromBackup } = values;
+    return runRecovery(values, { ...target, origin, skipsBackup, usersFromBackup, leasesFromBackup });
   },
 });
 
 /** These flags only apply if the restore starts a new cluster. */
-const WHOLE_CLUSTER_FLAGS = ["skip-backup", "gone", "size", "wait"];
+const WHOLE_CLUSTER_FLAGS = [
+  "skip-backup",
+  "users-from-backup",
+  "leases-from-backup",
+  "gone",
+  "size",
+  "wait",
+];
 
 function checkPrefixFlags(prefix: string, typed: ReadonlySet<string>): void {
   // An unset variable in `--prefix "$PREFIX"` must not turn the command into a restore of the whole cluster.

@@ -36,6 +36,7 @@ interface NewMember {
   readonly clearsAlarms?: boolean;
   readonly clearsVersions?: boolean;
   readonly leaseTtlSeconds?: number;
+  readonly buckets?: RestoreOptions["buckets"];
   readonly omitsRevision?: RestoreOptions["omitsRevision"];
 }
 
@@ -53,6 +54,7 @@ export async function restoreMember({
   clearsAlarms = false,
   clearsVersions = false,
   leaseTtlSeconds,
+  buckets,
   omitsRevision,
 }: NewMember): Promise<number> {
   const snapshots = join(dataDir, "member/snap");
@@ -85,6 +87,7 @@ export async function restoreMember({
       clearsAlarms,
       clearsVersions,
       leaseTtlSeconds,
+      buckets,
       omitsRevision,
     };
     const { chunks } = layOutFile(buildRestoredBuckets(reader, restoring));

@@ -35,6 +35,8 @@ export interface RestoreOptions {
    * etcd 3.6 does not start with those of 3.7, although the schemas of both add nothing else to that of 3.5.
    */
   readonly clearsVersions?: boolean;
+  /** Buckets that take the place of the snapshot's, by name. */
+  readonly buckets?: Readonly<Record<string, readonly BboltItem[]>> | undefined;
   /** If set, every lease gets this time to live. */
   readonly leaseTtlSeconds?: number | undefined;
   /**
@@ -48,6 +50,7 @@ export interface RestoreOptions {
 export function buildRestoredBuckets(from: BboltDatabase, options: RestoreOptions): BboltBucket[] {
   const { leaseTtlSeconds } = options;
   const replaced: Readonly<Record<string, readonly BboltItem[]>> = {
+    ...options.buckets,
     members: options.members,
     members_removed: [],
     meta: buildMetaItems(from, options),

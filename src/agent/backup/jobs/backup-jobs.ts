@@ -75,8 +75,8 @@ export async function backUpRunning(
   return store.add({ ...info, time, revision, lastEntry, uncompressedBytes }, readFileChunks(file));
 }
 
-async function takeSnapshot(
-  input: RunningBackupInput,
+export async function takeSnapshot(
+  input: Omit<RunningBackupInput, "info">,
   file: string,
   onStart: () => void,
 ): Promise<DatabaseScan> {
@@ -91,7 +91,10 @@ async function takeSnapshot(
   });
 }
 
-async function connectToAnyUrl({ settings, identity }: RunningBackupInput): Promise<MemberConnection> {
+async function connectToAnyUrl({
+  settings,
+  identity,
+}: Omit<RunningBackupInput, "info">): Promise<MemberConnection> {
   const connect = createOwnConnector(settings, identity, NEVER);
   for (let left = settings.member.advertiseClientUrls.length; ; left -= 1) {
     try {

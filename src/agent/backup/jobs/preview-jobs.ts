@@ -2,25 +2,35 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { replayLog } from "#agent/member/data/replay-log.ts";
+import type { AgentSettings } from "#agent/member/settings/agent-settings.ts";
 import {
   type BackupState,
   EXAMPLES_MAX,
   type KeyState,
   type KeySummary,
   type LeaseSummary,
+  type PreviewOrder,
 } from "#agent/rules/backups/restored-keys.ts";
 import { INTERNAL_PREFIX } from "#agent/rules/membership/join-record.ts";
 import { decodeMessage } from "#etcd-api/proto/codec.ts";
 import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
-import { BboltReader } from "#etcd-core/bbolt/reader.ts";
+import type { BboltDatabase } from "#etcd-core/bbolt/database.ts";
+import { readBbolt } from "#etcd-core/bbolt/reader.ts";
 import { decodeRevisionKey } from "#etcd-core/storage/revision-key.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { useNameServers } from "#lib/resolver.ts";
 import type { BackupStoreAccess } from "../backup-store.ts";
-import { findLeasedKeys } from "../pieces/apply-pieces.ts";
-import { fetchBackup } from "./backup-jobs.ts";
+import { fetchBackup, takeSnapshot } from "./backup-jobs.ts";
 import { KeyTable, toExample } from "./key-table.ts";
+import {
+  listChangedUsers,
+  listReleasedKeys,
+  readUsersAndLeases,
+  type UsersAndLeases,
+} from "./users-and-leases.ts";
 
 export interface PreviewInput extends BackupStoreAccess, Pick<BackupState, "name" | "reach"> {
   /** The caller removes this folder, because the job's process may be killed. */
@@ -30,14 +40,39 @@ export interface PreviewInput extends BackupStoreAccess, Pick<BackupState, "name
 /** The default `--etcd-prefix` of kube-apiserver. */
 const KUBERNETES_PREFIX = "/registry/";
 
-/** Finds the leases that a restore of the whole cluster would bring back. @throws the errors of `fetchBackup`. */
-export function previewLeases(input: PreviewInput): Promise<LeaseSummary> {
-  return withSnapshot(input, (snapshot, guessedLeases) => {
-    const leased = findLeasedKeys(snapshot.items("key"));
-    const keys = [...leased.keys()].filter((key) => !key.startsWith(INTERNAL_PREFIX)).toSorted();
-    const examples = keys.slice(0, EXAMPLES_MAX).map((key) => toExample(encodeLatin1(key)));
-    return { leasedKeys: { count: keys.length, examples }, guessedLeases };
-  });
+type LeaseInput = PreviewInput & Pick<PreviewOrder, "present"> & { readonly settings: AgentSettings };
+
+/** Finds the backup's leases, and how they and its users differ from the present ones. @throws the errors of `fetchBackup`. */
+export async function previewLeases(input: LeaseInput): Promise<LeaseSummary> {
+  const { backup, guessedLeases } = await withSnapshot(input, (file, guessed) => ({
+    backup: readUsersAndLeases(file),
+    guessedLeases: guessed,
+  }));
+  // The build reads the stopped member's disk, so it also works if a member without a quorum gives no snapshot.
+  const present = await readPresent(input).catch(() => undefined);
+  const differences = present && {
+    releasedKeys: summarize(listReleasedKeys(backup, present)),
+    changedUsers: summarize(listChangedUsers(backup, present)),
+    usersEnabled: { now: present.hasUsers, inBackup: backup.hasUsers },
+  };
+  return { leasedKeys: summarize([...backup.leasedKeys.keys()]), guessedLeases, differences };
+}
+
+async function readPresent(input: LeaseInput): Promise<UsersAndLeases | undefined> {
+  const { present, settings, workFolder } = input;
+  if (present === undefined) return undefined;
+  if (present.member === undefined)
+    return replayLog(settings.member, workFolder, (path) => Promise.resolve(readUsersAndLeases(path)));
+  useNameServers(settings.nameServers);
+  const file = join(workFolder, "present.db");
+  await takeSnapshot({ ...input, identity: present.member }, file, () => undefined);
+  return readUsersAndLeases(file);
+}
+
+function summarize(names: readonly string[]): LeaseSummary["leasedKeys"] {
+  const shown = names.filter((name) => !name.startsWith(INTERNAL_PREFIX)).toSorted();
+  const examples = shown.slice(0, EXAMPLES_MAX).map((name) => toExample(encodeLatin1(name)));
+  return { count: shown.length, examples };
 }
 
 /**
@@ -49,12 +84,12 @@ export function fetchKeys(
 ): Promise<KeySummary> {
   // Compare the keys as Latin-1, which has one character for each byte, because a key need not be valid UTF-8.
   const prefix = decodeLatin1(utf8Encode(input.prefix));
-  return withSnapshot(input, (snapshot) => {
+  return withSnapshot(input, (file) => {
     rmSync(input.tableFile, { force: true });
     const table = new KeyTable(input.tableFile);
     try {
       // The bucket has each key's revisions in order, so its last one remains in the table.
-      table.inTransaction(() => {
+      const fill = (snapshot: BboltDatabase): void => {
         for (const item of snapshot.items("key")) {
           const { key, value, lease } = decodeMessage(KeyValueSchema, item.value);
           const name = decodeLatin1(key);
@@ -63,7 +98,8 @@ export function fetchKeys(
           if (decodeRevisionKey(item.key).isTombstone) table.delete(key);
           else table.put({ key, value, state: chooseFirstState(name, lease), seenRevision: 0 });
         }
-      });
+      };
+      table.inTransaction(() => readBbolt(file, fill));
       return table.summarize();
     } finally {
       table.close();
@@ -89,15 +125,13 @@ function createKubernetesError(prefix: string): RefusedError {
 
 async function withSnapshot<T>(
   input: PreviewInput,
-  read: (snapshot: BboltReader, guessedLeases: number) => T,
+  read: (file: string, guessedLeases: number) => T,
 ): Promise<T> {
   const file = join(input.workFolder, "backup.db");
   const { guessedLeases } = await fetchBackup({ ...input, file, keepsHistory: false });
-  const snapshot = BboltReader.open(file);
   try {
-    return read(snapshot, guessedLeases);
+    return read(file, guessedLeases);
   } finally {
-    snapshot.close();
     rmSync(file);
   }
 }

@@ -7,18 +7,20 @@ import type { DataLocation } from "#agent/member/data/data-location.ts";
 import { scanDatabase } from "#agent/member/data/database-file.ts";
 import { replayLog } from "#agent/member/data/replay-log.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY } from "#agent/rules/membership/join-record.ts";
+import { keepsUsers } from "#agent/rules/recovery/carryover.ts";
 import { decodeMessage } from "#etcd-api/proto/codec.ts";
 import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
+import type { RestoreOptions } from "#etcd-core/storage/restored-database.ts";
 import { HASH_BYTES } from "#etcd-core/storage/snapshot-file.ts";
 import { readMetadata } from "#etcd-core/wal/contents.ts";
-import { compareBytes } from "#lib/bytes/bytes.ts";
-import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { type BackupStoreAccess, openStore } from "../backup-store.ts";
+import { listLastingLeases, listReleasedKeys, readUsersAndLeases } from "./users-and-leases.ts";
 
 export interface StoppedBackupInput extends BackupStoreAccess {
   readonly data: DataLocation;
@@ -57,6 +59,8 @@ async function* readAsSnapshot(path: string): AsyncGenerator<Uint8Array> {
 export interface BuildInput extends Omit<BuildOptions, "source"> {
   /** A stopped member's data, or the path of a fetched backup. */
   readonly source: DataLocation | string;
+  /** The stopped member's data, for `carryover`. */
+  readonly present?: DataLocation;
   readonly target: DataLocation;
   readonly workFolder: string;
 }
@@ -66,17 +70,38 @@ export interface BuildInput extends Omit<BuildOptions, "source"> {
  * because transactions in the log compare revisions.
  * @returns the IDs of the members that had left.
  */
-export function buildCluster(input: BuildInput): Promise<readonly string[]> {
+export async function buildCluster(input: BuildInput): Promise<readonly string[]> {
   const { source, target, workFolder } = input;
-  const stage = (path: string): Promise<readonly string[]> => stageCluster(path, target, input);
-  return typeof source === "string" ? stage(source) : replayLog(source, workFolder, stage);
+  if (typeof source === "string") return stageCluster(source, target, input, await carryOver(source, input));
+  return replayLog(source, workFolder, (path) => stageCluster(path, target, input));
+}
+
+interface Changes {
+  readonly buckets?: RestoreOptions["buckets"];
+  /** In Latin-1. */
+  readonly omittedKeys?: readonly string[];
+}
+
+/** Returns the changes that give a backup the present users and leases. */
+async function carryOver(
+  backupPath: string,
+  { carryover, present: data, workFolder }: BuildInput,
+): Promise<Changes> {
+  if (carryover === undefined || data === undefined) return {};
+  const present = await replayLog(data, workFolder, (path) => Promise.resolve(readUsersAndLeases(path)));
+  const backup = readUsersAndLeases(backupPath);
+  const enabled = { now: present.hasUsers, inBackup: backup.hasUsers };
+  const users = keepsUsers(carryover, enabled) ? present.userBuckets : {};
+  if (!carryover.checksLeases) return { buckets: users };
+  const lease = listLastingLeases(backup, present);
+  return { buckets: { ...users, lease }, omittedKeys: listReleasedKeys(backup, present) };
 }
 
 /**
  * These keys describe a membership change of the old cluster. If they were kept, the new cluster's machines would wait
  * for it to finish.
  */
-const OBSOLETE_KEYS = [JOIN_LOCK_KEY, JOIN_RECORD_KEY].map((key) => utf8Encode(key));
+const OBSOLETE_KEYS = [JOIN_LOCK_KEY, JOIN_RECORD_KEY];
 
 /**
  * Writes the data directory of a recovered cluster's first member, from a database.
@@ -89,6 +114,7 @@ async function stageCluster(
   path: string,
   target: DataLocation,
   { cluster, revision }: Omit<BuildOptions, "source">,
+  { buckets, omittedKeys = [] }: Changes = {},
 ): Promise<readonly string[]> {
   const source = scanDatabase(path);
   if (revision <= source.revision)
@@ -98,6 +124,7 @@ async function stageCluster(
       { advice: "run the command again, because each attempt starts at a higher revision" },
     );
   const { wal } = getDataPaths(target);
+  const omitted = new Set([...OBSOLETE_KEYS, ...omittedKeys]);
   await restoreMember({
     path,
     founded: cluster,
@@ -107,12 +134,8 @@ async function stageCluster(
     bumpTo: () => revision,
     clearsAlarms: true,
     clearsVersions: true,
-    omitsRevision: isObsolete,
+    buckets,
+    omitsRevision: (stored) => omitted.has(decodeLatin1(decodeMessage(KeyValueSchema, stored).key)),
   });
   return source.leftIds;
-}
-
-function isObsolete(stored: Uint8Array): boolean {
-  const { key } = decodeMessage(KeyValueSchema, stored);
-  return OBSOLETE_KEYS.some((each) => compareBytes(each, key) === 0);
 }

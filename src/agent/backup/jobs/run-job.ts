@@ -115,6 +115,14 @@ export function estimateFetchMemoryMib(reach: AppliedPieces | undefined): number
   return reach === undefined ? JOB_MEMORY_MIB : PIECES_MEMORY_MIB + Math.ceil((4 * reach.bytes) / 2 ** 20);
 }
 
+/**
+ * A replay keeps an index of all revisions in memory. With tiny values, that index is several times as large as the
+ * files.
+ */
+export function estimateMemoryMib(storedBytes: number): number {
+  return JOB_MEMORY_MIB + Math.ceil((6 * storedBytes) / 2 ** 20);
+}
+
 const ADVICE = "check that the location works, and that this machine can reach it";
 /** The words after "cannot" in each job's error messages. */
 const ACTIONS = {

@@ -22,11 +22,27 @@ export interface KeyGroup {
 
 export const EXAMPLES_MAX = 3;
 
+export interface PreviewOrder extends BackupState {
+  /** Set to compare the backup with the machine's own data. `member` is set while the member runs. */
+  readonly present?: { readonly member?: MemberIds | undefined } | undefined;
+}
+
+/** How the present data differs from a backup. */
+export interface Differences {
+  /** The backup's keys with a lease that are gone now, or have another lease. */
+  readonly releasedKeys: Omit<KeyGroup, "bytes">;
+  /** Such as `user app` and `role reader`. */
+  readonly changedUsers: Omit<KeyGroup, "bytes">;
+  readonly usersEnabled: { readonly now: boolean; readonly inBackup: boolean };
+}
+
 export interface LeaseSummary {
   /** The applications' keys that have a lease, such as locks. */
   readonly leasedKeys: Omit<KeyGroup, "bytes">;
   /** The number of leases whose TTL is in none of the backups, and so has been guessed. */
   readonly guessedLeases: number;
+  /** Undefined if the present data was not asked for, or cannot be read at the moment. */
+  readonly differences?: Differences | undefined;
 }
 
 /** Announces guessed TTLs, in a sentence without its full stop. */

@@ -9,8 +9,8 @@ import {
   toExactTarget,
 } from "../backups/restore-target.ts";
 import { listAgentAddresses } from "../contact.ts";
-import { comparePositions, hasLostWrites, isReplaced } from "../lineage.ts";
-import { hasLeader } from "../machine-status.ts";
+import { comparePositions, EMPTY_LOG, hasLostWrites, isReplaced } from "../lineage.ts";
+import { hasLeader, isKeepingUp } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { findVersionProblem } from "./check-joins.ts";
 import type { KnownCluster } from "./known-clusters.ts";
@@ -245,8 +245,8 @@ function listOriginals(
 
 /**
  * Orders the machines that could build the new cluster. In the middle of an upgrade, one with the older release must
- * start it, or the others that have this release could not join. Otherwise the leader is preferred, because a restore
- * first backs up the chosen machine's data.
+ * start it, or the others that have this release could not join. Otherwise the leader or the newest log is preferred,
+ * because a restore backs up the chosen machine's data, and takes the present users and leases from it.
  */
 function createMachineOrder(
   machines: readonly AnsweringMachine[],
@@ -255,12 +255,15 @@ function createMachineOrder(
     machines.map((first) => [first, machines.filter((other) => findVersionProblem(other, first)).length]),
   );
   const countExcluded = ({ machine }: RecoverySource): number => excludedCounts.get(machine) ?? 0;
+  const getLastEntry = ({ machine }: RecoverySource) => machine.data?.contents?.lastEntry ?? EMPTY_LOG;
   return (a, b) =>
     prefer(hasDiskSpace, a, b) ||
     prefer(({ machine }) => machine.obstacle === undefined, a, b) ||
     prefer(({ machine }) => machine.data?.state === "intact", a, b) ||
     countExcluded(a) - countExcluded(b) ||
     prefer(({ machine }) => machine.member?.role === "leader", a, b) ||
+    prefer(({ machine }) => isKeepingUp(machine), a, b) ||
+    comparePositions(getLastEntry(b), getLastEntry(a)) ||
     prefer(({ machine }) => machine.failure === undefined, a, b);
 }
 

@@ -7,6 +7,7 @@ import { EMPTY_LOG, type Lineage, toGeneration } from "../lineage.ts";
 import type { ClusterMembers } from "../machine-status.ts";
 import type { MachineSurvey } from "../machine-survey.ts";
 import { isHigher } from "./attempt.ts";
+import { chooseCarryover } from "./carryover.ts";
 import { listLeftIds } from "./check-joins.ts";
 import { listOpenAttempts } from "./known-clusters.ts";
 import { planRecovery, type RecoveryDecision } from "./plan-recovery.ts";
@@ -36,6 +37,7 @@ export function createOrder(
     source: identifySource(plan.source),
     backupTime: request.time === undefined ? undefined : plan.source.backup?.time,
     reach: plan.source.backup && getAppliedPieces(plan.source.backup),
+    carryover: chooseCarryover(plan, request),
     isLossless: plan.isLossless,
     replaces: plan.clusters.map(({ clusterId }) => clusterId),
     machines: machines.map((machine) => ({ ...toContact(machine), instance: machine.instance })),

@@ -4,6 +4,9 @@ import type { Reach } from "../backups/pieces.ts";
 import type { Contact } from "../contact.ts";
 import type { ClusterMembers } from "../machine-status.ts";
 
+export const USERS_FLAG = "--users-from-backup";
+export const LEASES_FLAG = "--leases-from-backup";
+
 export interface RecoveryRequest {
   /** The names or IDs of the members that the operator has declared gone. */
   readonly gone: readonly string[];
@@ -16,6 +19,9 @@ export interface RecoveryRequest {
   readonly origin?: BackupOrigin | undefined;
   /** Restores without backing up the present state first. */
   readonly skipsBackup?: boolean | undefined;
+  /** These two give a restore the backup's users and leases, whatever the cluster has now. */
+  readonly usersFromBackup?: boolean | undefined;
+  readonly leasesFromBackup?: boolean | undefined;
   /** Overrides the token's size. */
   readonly size?: number | undefined;
   /** The token's last report. It can make a plan more careful, but never chooses the data. */
@@ -60,6 +66,17 @@ export interface SourceId {
 /** The last revision to apply, and the size of the pieces up to there. */
 export type AppliedPieces = Pick<Reach, "revision" | "bytes">;
 
+/** How a restore uses the chosen machine's present data. */
+export interface Carryover {
+  /**
+   * Whose users and roles the new cluster gets. The present ones only count if they are enabled, and with `fallback`
+   * only if the backup's are not.
+   */
+  readonly users: "present" | "fallback" | "backup";
+  /** Whether a key with a lease only comes back if it has that same lease now. */
+  readonly checksLeases: boolean;
+}
+
 /** The plan that the operator has accepted. The chosen machine plans again, and stops if it comes to another result. */
 export interface RecoveryOrder {
   /** The attempt's ID. */
@@ -71,6 +88,7 @@ export interface RecoveryOrder {
   readonly backupTime?: number | undefined;
   /** Set if pieces are applied to the backup. */
   readonly reach?: AppliedPieces | undefined;
+  readonly carryover?: Carryover | undefined;
   /** Whether the plan has promised that nothing is lost. */
   readonly isLossless: boolean;
   /** The IDs of all clusters that the plan knew. */
@@ -85,12 +103,15 @@ export function formatCommand({
   time,
   revision,
   origin,
-}: Pick<RecoveryRequest, "from" | "time" | "revision" | "origin">): string {
+  usersFromBackup,
+  leasesFromBackup,
+}: Omit<RecoveryRequest, "gone">): string {
   if (time === undefined) return from === undefined ? "recover" : `recover --from ${quoteForShell(from)}`;
   // Leave out the values of these flags. They are private, and this text is not.
   const cluster = origin?.keys === undefined ? "" : " --from-cluster …";
   const location = origin?.location === undefined ? "" : " --backup-from …";
-  return `restore ${formatTarget({ time, revision }, "--time")}${cluster}${location}`;
+  const flags = `${usersFromBackup ? ` ${USERS_FLAG}` : ""}${leasesFromBackup ? ` ${LEASES_FLAG}` : ""}`;
+  return `restore ${formatTarget({ time, revision }, "--time")}${cluster}${location}${flags}`;
 }
 
 /** Formats a target as a command's flag. @param flag That command's flag for a time. */

@@ -65,7 +65,7 @@ test.for(selectPrograms("etcd 3.5", "etcd 3.7", "quorate node"))(
     expect(await fleet.get(host, "key")).toBe("wanted");
     await fleet.put(host, "key", "later");
 
-    const restored = await fleet.operate("restore", "--yes", `--revision=${wanted}`);
+    const restored = await fleet.operate("restore", "--yes", `--revision=${wanted}`, "--leases-from-backup");
     expectExit(
       restored,
       0,

@@ -68,7 +68,7 @@ test.for(CLUSTERS)(
     });
     await expectFirstState();
     const wanted = await cluster.put(a, "later", "only in a piece");
-    const second = await cluster.put(a, "key", "a mistake");
+    const second = await cluster.put(a, "key", "a mistake", `--lease=${lease}`);
     expect(second).toBeGreaterThan(first);
     await awaitPiece(cluster.backups, second);
 

@@ -130,17 +130,25 @@ describe("the sentences of a plan", () => {
       "Its keys will be those of revision 90 (2026-01-31T11:00:00Z).",
       "That is the newest state in the backups, so it INCLUDES ANY MISTAKE made before then. To undo one, give an earlier --time or --revision.",
       "Every write of the 60 minutes since then WILL BE LOST, and so will all v2 keys.",
-      "Users and roles go back to the full backup. If you enabled users after it, EVERY CLIENT GETS FULL ACCESS until you enable them again.",
-      expect.stringMatching(/^Every key that had a lease comes back with it. LOCKS AND LEADERSHIPS RETURN/),
+      "If users are enabled now, the present users and roles stay. For the backup's, add --users-from-backup.",
+      expect.stringMatching(/^Keys that have lost their lease since then are left out.*--leases-from-backup/),
       "The cluster is unavailable until the new one has started.",
       "The current state is backed up first, and each machine keeps its current data in an aside-… folder.",
     ]);
   });
 
+  it("warn of users and locks if no present data is left", () => {
+    expect(showPlan([makeMachine(1, BACKUP)], { time: "latest", size: 1 }).join("\n")).toMatch(
+      /EVERY CLIENT GETS FULL ACCESS.*LOCKS AND LEADERSHIPS RETURN/s,
+    );
+  });
+
   it("count the leased keys that return, and offer --prefix if the cluster serves", () => {
     const show = (leases: LeaseSummary): string => {
       const restore = plan([serve(makeSurvivor(1, {}, BACKUP))], { time: "latest", size: 1 });
-      return formatPlan(restore, { gone: [], time: "latest" }, NOW, leases).join("\n");
+      return formatPlan(restore, { gone: [], time: "latest", leasesFromBackup: true }, NOW, leases).join(
+        "\n",
+      );
     };
     const leasedKeys = { count: 2, examples: ["/service/leader"] };
     expect(show({ leasedKeys, guessedLeases: 1 })).toMatch(
@@ -160,7 +168,7 @@ describe("the sentences of a plan", () => {
   it("say that another cluster's backup replaces everything", () => {
     const [what, ...rest] = showPlan([makeMachine(1, BACKUP)], OTHER_CLUSTER);
     expect(what).toContain("from the other cluster's backup of");
-    expect(rest).toContain("Everything that this cluster holds now WILL BE LOST, including its users.");
+    expect(rest).toContain("Every key that this cluster holds now WILL BE LOST.");
   });
 });
 

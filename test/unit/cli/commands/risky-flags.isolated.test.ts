@@ -50,16 +50,26 @@ test.for([
   expect(vi.mocked(leaveCluster).mock.lastCall?.[2]).toEqual(request);
 });
 
+const RESTORE = {
+  gone: [],
+  time: "latest",
+  skipsBackup: false,
+  usersFromBackup: false,
+  leasesFromBackup: false,
+};
+
 test.for([
   ["recover --yes", { gone: [] }],
   ["recover --gone m2,m3 --from m1", { gone: ["m2", "m3"], from: "m1" }],
   ["recover --size 5 --machine a", { gone: [], size: 5 }],
   [
     "restore --time latest --skip-backup --backup-from /b",
-    { gone: [], time: "latest", skipsBackup: true, origin: { location: "/b" } },
+    { ...RESTORE, skipsBackup: true, origin: { location: "/b" } },
   ],
-  ["restore --revision 7", { gone: [], time: "latest", revision: 7, skipsBackup: false }],
-  ["restore --time 2026-01-31T08:00:00Z", { gone: [], time: Date.UTC(2026, 0, 31, 8), skipsBackup: false }],
+  ["restore --revision 7", { ...RESTORE, revision: 7 }],
+  ["restore --time latest --users-from-backup", { ...RESTORE, usersFromBackup: true }],
+  ["restore --time latest --leases-from-backup", { ...RESTORE, leasesFromBackup: true }],
+  ["restore --time 2026-01-31T08:00:00Z", { ...RESTORE, time: Date.UTC(2026, 0, 31, 8) }],
 ] as const)("`quorate %s` requests %j", async ([command, request]) => {
   await run(command);
   expect(vi.mocked(recoverCluster).mock.lastCall?.[1]).toEqual(request);

@@ -1,7 +1,8 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { buildCluster } from "#agent/backup/jobs/replay-jobs.ts";
+import { readUsersAndLeases } from "#agent/backup/jobs/users-and-leases.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, LEFT_KEY } from "#agent/rules/membership/join-record.ts";
 import { decodeMessage } from "#etcd-api/proto/codec.ts";
 import { Permission_Type } from "#etcd-api/proto/gen/auth_pb.ts";
@@ -21,7 +22,7 @@ import {
   txnOp,
 } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { loadSnapshot } from "#test/unit/etcd-core/state/support/v3-model.ts";
-import { type History, NEW_CLUSTER, storeMember } from "./stored-machine.ts";
+import { createDatabase, type History, NEW_CLUSTER, storeMember } from "./stored-machine.ts";
 
 async function build(history: History, revision = 2e12) {
   const { location: source } = await storeMember(history);
@@ -99,3 +100,43 @@ test.for([
     advice: expect.stringContaining("--from") as string,
   });
 });
+
+const addUser = (name: string) => ({ authUserAdd: { name } });
+const ROOT = [addUser("root"), { authUserGrantRole: { user: "root", role: "root" } }];
+const ENABLE = { authEnable: {} };
+
+test.for([
+  ["present", true, true, "now"],
+  ["present", true, false, "now"],
+  ["present", false, true, "then"],
+  ["fallback", true, true, "then"],
+  ["fallback", true, false, "now"],
+  ["backup", true, false, "then"],
+] as const)(
+  "a restore with %s users, enabled now: %s, and in the backup: %s, has those of %s",
+  async ([users, now, inBackup, kept]) => {
+    const source = join(createTemporaryFolder(), "backup.db");
+    writeFileSync(source, await createDatabase([...ROOT, addUser("then"), ...(inBackup ? [ENABLE] : [])]));
+    // The present users are only in the log.
+    const { location: present } = await storeMember({
+      pending: [...ROOT, addUser("now"), ...(now ? [ENABLE] : [])],
+    });
+    const target = { dataDir: createTemporaryFolder(), walDir: "" };
+    const carryover = { users, checksLeases: false };
+    const workFolder = createTemporaryFolder();
+    await buildCluster({
+      source,
+      present,
+      carryover,
+      target,
+      workFolder,
+      cluster: NEW_CLUSTER,
+      revision: 2e12,
+    });
+    const built = readUsersAndLeases(join(target.dataDir, "member/snap/db"));
+    expect(built.userBuckets.authUsers.map(({ key }) => decodeLatin1(key))).toEqual(
+      [kept, "root"].toSorted(),
+    );
+    expect(built.hasUsers).toBe(kept === "now" || inBackup);
+  },
+);
