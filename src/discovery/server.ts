@@ -36,6 +36,7 @@ import { createApp } from "./http/app.ts";
 import type { ConsoleOptions, HttpServices } from "./http/context.ts";
 import { createRedirectApp } from "./http/redirect-app.ts";
 import { type HttpServer, startHttpServer } from "./http/server.ts";
+import { checkLastStart, rememberStart } from "./last-start.ts";
 import { openRegistry, restoreKeys } from "./registry/open-registry.ts";
 import { isWithin } from "./rules/domain-name.ts";
 import { EventLog } from "./service/event-log.ts";
@@ -86,7 +87,7 @@ export async function startServing(
     const fileTls =
       options.tls &&
       openServerTls({ ...options.tls, files: options.tls }, logger.child({ caller: "net/pki" }));
-    restoreKeys(options, logger);
+    const becomesPublic = restoreKeys(options, logger);
     const keyEvents = new EventLog(logger);
     const access = new Access(options.access, logger.child({ caller: "discovery/access" }), keyEvents);
 
@@ -101,6 +102,7 @@ export async function startServing(
       logger: logger.child({ caller: "discovery" }),
     });
     closers.push(() => discovery.close());
+    await checkLastStart(options, store.registry, discovery.tokens, becomesPublic);
     discovery.activity.include(() => keyEvents.counts);
     const follower =
       options.follow &&
@@ -140,6 +142,8 @@ export async function startServing(
     if (dns !== undefined) closers.push(() => dns.close());
     const http = await startHttpAndGrpc(core, dns, { ...consoleOptions, frontEnds: store.frontEnds });
     closers.push(() => http.close(SHUTDOWN_DEADLINE_MS));
+
+    await rememberStart(options, store.registry, logger);
 
     const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => joinHostPort(host, port));
     logger.info(

@@ -59,6 +59,10 @@ export type RejectionCode =
   | "discovery_url_mismatch"
   /** The members that have already registered use a different discovery protocol (v2 or v3). */
   | "protocol_mismatch"
+  /** The first founder's peer URLs have other schemes. */
+  | "scheme_mismatch"
+  /** The token was waiting in a backup, so its cluster may have formed since. */
+  | "token_paused"
   | "too_many_members"
   | "permanent_limit"
   // a member's deletion

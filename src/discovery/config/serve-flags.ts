@@ -269,6 +269,8 @@ export function readServeOptions(argv: readonly string[], environment: Environme
   const binding = parseAccountBinding(values, environment);
   const generatesAdminKey = publicHost !== undefined && !given.has("admin-key");
   return {
+    /** The flags that the operator has set, also through variables. */
+    typed: new Set([...given].filter((name) => !defaulted.includes(name))),
     /** The host name of `--public`. */
     publicHost,
     /** The operator's email address. */

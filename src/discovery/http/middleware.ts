@@ -10,7 +10,7 @@ import {
   type HttpMiddleware,
   type HttpServices,
 } from "./context.ts";
-import { hasVoidSegment, isTokenPath } from "./paths.ts";
+import { hasDotSegment, hasVoidSegment, isTokenPath } from "./paths.ts";
 import { V2Rejection } from "./responses.ts";
 
 /** Sets `credentials`. A key in a query is never accepted, because proxies log URLs. */
@@ -55,12 +55,17 @@ function findEndpoint(path: string): EndpointLabel | undefined {
   return isTokenPath(path) ? "token" : undefined;
 }
 
-/** A read ignores empty segments, as etcd does. A change must not, or `DELETE $URL/$ID` without an ID would delete the token. */
+/**
+ * A reverse proxy that denies `/metrics` lets `/x/../metrics` through, so no request may have dot segments. A read ignores
+ * empty segments, as etcd does. A change must not, or `DELETE $URL/$ID` without an ID would delete the token.
+ */
 export const rejectVoidSegments: HttpMiddleware = (c, next) => {
   const { method, path, url } = c.req;
-  if (method !== "PUT" && method !== "DELETE" && method !== "PATCH") return next();
   // Only Node's request still has the dot segments.
   const target = getNodeBindings(c)?.incoming.url ?? url;
+  if (hasDotSegment(target))
+    throw new V2Rejection("invalidField", "the path has a dot segment or a backslash; remove it");
+  if (method !== "PUT" && method !== "DELETE" && method !== "PATCH") return next();
   if (!(isTokenPath(path) || path.startsWith("/admin/tokens")) || !hasVoidSegment(target, method))
     return next();
   throw new V2Rejection(

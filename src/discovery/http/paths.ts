@@ -32,6 +32,11 @@ function getRawPath(target: string): string {
   return path;
 }
 
+/** Whether the URL parser would rewrite a request's path. It resolves dot segments, and takes a backslash for a slash. */
+export function hasDotSegment(target: string): boolean {
+  return /[.%\\]/.test(target) && /\/(?:\.|%2e){1,2}(?:\/|$)|\\/i.test(getRawPath(target));
+}
+
 /**
  * Whether a request's path names something else once its empty and dot segments are dropped, as `$URL/$ID` does if the
  * variable is unset. Most clients resolve dot segments themselves, which leaves a slash at the end.

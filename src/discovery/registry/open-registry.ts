@@ -1,14 +1,17 @@
 /** Opens the registry that `--store` names. Only `--store etcd` loads the etcd client. */
-import { existsSync } from "node:fs";
+
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Registry as MetricRegistry } from "@prometheus-io/client";
 import type { Logger } from "pino";
+import { writePrivateFile } from "#net/pki/key-files.ts";
 import { REGISTRY_FILE, type ServeOptions } from "../config/serve-flags.ts";
 import { describeStore } from "../config/store-flags.ts";
 import { describeFrontEnd, FrontEnds } from "./front-ends.ts";
+import { describePause, setPaused } from "./pause-tokens.ts";
 import type { Registry } from "./registry.ts";
 import { openBackupSocket } from "./sqlite/backup-socket.ts";
-import { unpackServiceFiles } from "./sqlite/service-files.ts";
+import { isBackup, unpackServiceFiles } from "./sqlite/service-files.ts";
 import { openSqliteRegistry } from "./sqlite/sqlite-registry.ts";
 
 export interface OpenedRegistry {
@@ -35,11 +38,19 @@ export async function openRegistry(
   const { etcd, data } = options;
   if (etcd === undefined) {
     const location = join(data, REGISTRY_FILE);
+    // Once it is open, a backup looks like any other registry. The mark survives a crash before its tokens are paused.
+    const mark = `${location}.restored`;
+    if (isBackup(location)) writePrivateFile(mark, "");
     const store = await openSqliteRegistry(location, logger, options.memory.tokenCacheBytes);
-    await store.startJournal(zoneSettings).catch(async (error: unknown) => {
+    try {
+      await store.startJournal(zoneSettings);
+      const count = existsSync(mark) ? await setPaused(store, true) : 0;
+      if (count > 0) logger.warn(describePause(count));
+      rmSync(mark, { force: true });
+    } catch (error) {
       await store.close();
       throw error;
-    });
+    }
     return {
       registry: store,
       location,
@@ -67,15 +78,17 @@ export async function openRegistry(
 
 /**
  * Unpacks the keys from a backup that was restored as the registry file. Call this before anything generates new keys.
+ * @returns whether the registry exists without the admin key that `--public` generates.
  */
-export function restoreKeys({ etcd, data, access }: ServeOptions, logger: Logger): void {
+export function restoreKeys({ etcd, data, access }: ServeOptions, logger: Logger): boolean {
   const registry = join(data, REGISTRY_FILE);
-  if (etcd !== undefined || !existsSync(registry)) return;
+  if (etcd !== undefined || !existsSync(registry)) return false;
   for (const change of unpackServiceFiles(registry)) logger.warn(change);
-  if (access.generatesAdminKey && !existsSync(access.adminKeyFile ?? ""))
-    logger.warn(
-      { file: access.adminKeyFile },
-      "the registry exists but its admin key does not, so a new key is generated; " +
-        "to keep using an earlier key, put it in this file",
-    );
+  if (!access.generatesAdminKey || existsSync(access.adminKeyFile ?? "")) return false;
+  logger.warn(
+    { file: access.adminKeyFile },
+    "the registry exists but its admin key does not, so a new key is generated; " +
+      "to keep using an earlier key, put it in this file",
+  );
+  return true;
 }

@@ -132,6 +132,8 @@ export interface Registry {
   saveTime(time: number, systemTime?: number): Promise<number | undefined>;
   /** Returns the records of service/activity-recorder.ts by name, as JSON. */
   readActivity(): Promise<ReadonlyMap<string, string>>;
+  /** Returns one of those records. They also include `LASTING_RECORDS`. */
+  readRecord(name: string): Promise<string | undefined>;
   /** Replaces one of those records atomically, unless it stays the same. `change` may run again. */
   changeActivity(name: string, change: (text: string | undefined) => object): Promise<void>;
   stats(): Promise<StoreStats>;

@@ -160,6 +160,11 @@ export function* computeBuckets(
 
 /** The name of the record in which `quorate registry backup` stores `{ time }`, in milliseconds since 1970. */
 export const LAST_BACKUP = "backup";
+export const ENDED_SESSIONS = "ended-sessions";
+/** The zones and defaults of the last start (config/changed-defaults.ts). */
+export const SERVED = "served";
+/** The records that are no figures, so a copy of the registry keeps them. */
+export const LASTING_RECORDS = [ENDED_SESSIONS, SERVED];
 
 /** Returns the time of the last backup, or undefined for a missing or damaged record. */
 export function parseBackupRecord(text = ""): number | undefined {

@@ -31,7 +31,7 @@ export interface NewMember {
   readonly discoveryUrl: string | undefined;
 }
 
-/** @throws RefusedError protocol_mismatch, name_taken, url_taken, loopback_url or discovery_url_mismatch. */
+/** @throws RefusedError protocol_mismatch, scheme_mismatch, name_taken, url_taken, loopback_url or discovery_url_mismatch. */
 export function checkConflicts(newMember: NewMember, members: readonly TokenMember[]): void {
   // This check comes first, because name and URL conflicts would only mislead a member on the wrong protocol.
   checkSameProtocol(newMember, members);
@@ -42,6 +42,7 @@ export function checkConflicts(newMember: NewMember, members: readonly TokenMemb
     checkLoopback(newMember, member, urls);
     checkUrlSpelling(newMember, member);
   }
+  if (members[0] !== undefined) checkSchemes(newMember, members[0]);
 }
 
 /**
@@ -109,12 +110,29 @@ function checkLoopback(newMember: NewMember, member: TokenMember, theirs: readon
       { advice: "set --initial-advertise-peer-urls to an address that the others can reach" },
     );
   }
-  const remedy = `${member.protocol === "v3" ? "get a new token, and start that member" : `delete that member (id ${member.id}), and start it`} with --initial-advertise-peer-urls that the others can reach`;
   rejectRequest(
     "loopback_url",
     `${describeMemberByName(member)} advertises ${other?.text}, which only its own machine can reach`,
-    { advice: remedy },
+    { advice: `${describeRestart(member)} with --initial-advertise-peer-urls that the others can reach` },
   );
+}
+
+/** Says how to correct a member that has already registered. */
+function describeRestart({ protocol, id }: TokenMember): string {
+  return protocol === "v3"
+    ? "get a new token, and start that member"
+    : `delete that member (id ${id}), and start it`;
+}
+
+/** etcd sends the cluster's data to an `http://` peer URL without asking for a certificate, whatever its own flags demand. */
+function checkSchemes(newMember: NewMember, first: TokenMember): void {
+  const [ours, theirs] = [newMember.peerUrls, parseKnownUrls(first.peerUrls)].map((urls) =>
+    [...new Set(urls.map(({ scheme }) => scheme))].toSorted().join(" and "),
+  );
+  if (ours === theirs) return;
+  rejectRequest("scheme_mismatch", `${describeMemberByName(first)} advertises ${theirs}, not ${ours}`, {
+    advice: `use ${theirs} in --initial-advertise-peer-urls, so that no founder gets the data without TLS; if the mistake is that member's, ${describeRestart(first)} with ${ours}`,
+  });
 }
 
 /** IDs hash the discovery URL, so two spellings create two clusters that reject each other. */

@@ -11,6 +11,7 @@ import { isInOwnDomain } from "./dns-token.ts";
 import { getCustomLabel, isHostLabel, isWithin } from "./domain-name.ts";
 import { findFollowWarnings } from "./follow/follow-warnings.ts";
 import { isFollowable } from "./follow/known-members.ts";
+import { isPaused, PAUSED_WARNING } from "./paused-token.ts";
 import { formatAuthority, isLocalOnly, type PeerUrl, parseKnownUrls } from "./peer-url.ts";
 import type { Rules } from "./rule-inputs.ts";
 import { listProtection } from "./signed/list-protection.ts";
@@ -24,7 +25,7 @@ const cache = new WeakMap<TokenCluster, readonly string[]>();
 
 /** Returns the warnings about a cluster's size and voting members. */
 export function listTokenWarnings(rules: Rules, cluster: TokenCluster): readonly string[] {
-  if (cluster.kind === "open" && !cluster.isCustom && cluster.members.length === 0)
+  if (cluster.kind === "open" && !cluster.isCustom && cluster.members.length === 0 && !cluster.isPaused)
     return findSizeWarnings(cluster.size);
   const warnings = cache.get(cluster) ?? findWarnings(rules, cluster);
   cache.set(cluster, warnings);
@@ -37,6 +38,7 @@ function findWarnings(rules: Rules, cluster: TokenCluster): readonly string[] {
   );
   const fault = getStoredReport(cluster)?.health?.healingFault;
   return [
+    ...(isPaused(cluster) ? [PAUSED_WARNING] : []),
     ...(fault === undefined ? [] : [`a new machine could not replace a member: ${fault}`]),
     ...(isFollowable(cluster) ? findFollowWarnings(rules, cluster) : []),
     ...findSizeWarnings(getWantedSize(cluster)),

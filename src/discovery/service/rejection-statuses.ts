@@ -30,6 +30,8 @@ const STATUSES = {
   defaulted_url: ["invalidField", Code.failedPrecondition],
   discovery_url_mismatch: ["invalidField", Code.failedPrecondition],
   protocol_mismatch: ["invalidField", Code.failedPrecondition],
+  scheme_mismatch: ["invalidField", Code.failedPrecondition],
+  token_paused: ["readOnly", Code.failedPrecondition],
   too_many_members: ["readOnly", Code.resourceExhausted],
   permanent_limit: ["readOnly", Code.resourceExhausted],
   too_many_requests: ["tooManyRequests", Code.resourceExhausted],

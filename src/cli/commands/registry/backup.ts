@@ -1,5 +1,5 @@
 /** `quorate registry backup`: backs up the discovery service's registry while the service runs, and fetches such backups. */
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { destinationFlag, isRemote } from "#agent/backup/backup-flags.ts";
@@ -9,11 +9,9 @@ import { NO_CLUSTER } from "#agent/rules/backups/backup-info.ts";
 import { retentionFlag } from "#agent/rules/backups/retention-flag.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
-import { InstalledService } from "#cli/support/installed-service.ts";
 import { checkSpelling, listUnsetVariables } from "#cli/support/misspelt-variables.ts";
 import { prepareOutput } from "#cli/support/prepare-output.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
-import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
 import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
 import { CONVERTED_NOTE } from "#discovery/registry/copy/copy-registry.ts";
 import { recordBackup } from "#discovery/registry/record-backup.ts";
@@ -29,6 +27,7 @@ import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { findRegistry, REGISTRY_FLAGS } from "./find-registry.ts";
 
 const FLAGS = {
   Backups: {
@@ -47,10 +46,7 @@ const FLAGS = {
       "FILE",
     ),
   },
-  Registry: {
-    "data-dir": text("data directory of `quorate serve`", "./quorate-data", "DIR"),
-  },
-  Store: STORE_FLAGS,
+  ...REGISTRY_FLAGS,
 };
 
 type Values = FlagValues<MergedGroups<typeof FLAGS>>;
@@ -195,24 +191,18 @@ async function saveRegistry(
   file: string,
 ): Promise<SavedRegistry> {
   const time = Date.now();
-  const { dataDir } = values;
-  const isNamed = [...given].some((name) => name in FLAGS.Registry || name in FLAGS.Store);
-  const installed = isNamed ? undefined : InstalledService.find();
-  if (installed !== undefined && existsSync(join(dataDir, REGISTRY_FILE)))
-    throw new UsageError(`both ${dataDir} and the installed service have a registry`, {
-      advice: "set --data-dir, or run the command in another directory",
-    });
-  installed?.checkSpelling({ Registry: FLAGS.Registry, Store: FLAGS.Store });
-  const etcd = installed?.readOptions().etcd ?? readStoreOptions(values, given);
-  const folder = installed?.readDataDir() ?? dataDir;
-  const files = collectServiceFiles(folder);
-  const copy = etcd && (await copyBetween(etcd, { file, purpose: "backup" }, { isLive: true }, files));
+  const { dataDir, store } = findRegistry(values, given);
+  const files = collectServiceFiles(dataDir);
+  const copy =
+    typeof store === "string"
+      ? undefined
+      : await copyBetween(store, { file, purpose: "backup" }, { isLive: true }, files);
   if (copy?.wasConverted) printNote(CONVERTED_NOTE);
   const { clusters, members } =
-    copy?.inventory ?? (await backUpSqlite(join(folder, REGISTRY_FILE), file, INDEX_JUMP, files));
+    copy?.inventory ?? (await backUpSqlite(join(dataDir, REGISTRY_FILE), file, INDEX_JUMP, files));
   const keys = files.length === 0 ? "" : `, ${plural(files.length, "private key file")}`;
   const record = (): Promise<unknown> =>
-    recordBackup(etcd ?? join(folder, REGISTRY_FILE), time).catch((error: unknown) =>
+    recordBackup(store, time).catch((error: unknown) =>
       process.stderr.write(
         `warning: the backup is complete, but the console will not show it: ${getErrorMessage(error)}\n`,
       ),

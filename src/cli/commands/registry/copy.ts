@@ -12,13 +12,16 @@ import {
 } from "#discovery/config/store-flags.ts";
 import { copyBetween, type RegistryAddress } from "#discovery/registry/copy/copy-between.ts";
 import { CONVERTED_NOTE } from "#discovery/registry/copy/copy-registry.ts";
+import { describePause } from "#discovery/registry/pause-tokens.ts";
 import {
+  isBackup,
+  markAsCurrent,
   readPackedFiles,
   restoreServiceFiles,
   unpackServiceFiles,
 } from "#discovery/registry/sqlite/service-files.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
-import { boolean, text } from "#lib/flags/flags.ts";
+import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { openLiveLines } from "#lib/terminal/live-lines.ts";
 import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
@@ -38,6 +41,11 @@ const FLAGS = {
       "DIR",
     ),
     live: boolean("copy the source even though it is still in use; later changes are not copied"),
+    reopen: withoutVariable(
+      boolean(
+        "let the waiting tokens of a backup or a --live source take new founders; only safe if none has registered since",
+      ),
+    ),
   },
   etcd: STORE_ACCESS_FLAGS,
 };
@@ -73,7 +81,7 @@ export const copy = defineCommand({
     "# Move it back\nquorate registry copy --from srv://etcd.example.com --to quorate-data",
     "# Restore a backup\nquorate registry copy --from registry.db --to quorate-data",
   ],
-  async run({ from, to, toPrefix, keysTo, live, ...access }) {
+  async run({ from, to, toPrefix, keysTo, live, reopen, ...access }) {
     if (from === "" || to === "")
       throw new UsageError("missing --from or --to", { advice: `usage: ${USAGE}` });
     const source = parseRegistryAddress(from, access);
@@ -92,6 +100,7 @@ export const copy = defineCommand({
       throw new UsageError(`${from} also holds the service's keys, which are not kept in etcd`, {
         advice: "set --keys-to to the service's data directory",
       });
+    const pauses = !reopen && (live || ("file" in source && isBackup(source.file)));
     const changes: string[] = [];
     const line = new ProgressLine(await openLiveLines(process.stderr));
     const { inventory, wasConverted } = await copyBetween(
@@ -99,6 +108,7 @@ export const copy = defineCommand({
       target,
       {
         isLive: live,
+        pauses,
         onProgress: (step, done, count) => line.show(`${step} ${formatProgress(done, count)}`),
         // Restore the keys before the copy is published, because a published copy cannot be repeated. An SQLite
         // registry carries its keys inside.
@@ -108,7 +118,11 @@ export const copy = defineCommand({
       },
       files,
     ).finally(() => line.end());
-    if ("file" in target) changes.push(...unpackServiceFiles(target.file));
+    if ("file" in target) {
+      changes.push(...unpackServiceFiles(target.file));
+      markAsCurrent(target.file);
+    }
+    if (pauses && inventory.paused > 0) changes.push(describePause(inventory.paused));
     process.stdout.write(`Registry copied and verified: ${inventory.summary}\n`);
     if (wasConverted) printNote(CONVERTED_NOTE);
     for (const change of changes) printNote(change);

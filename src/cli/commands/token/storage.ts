@@ -54,9 +54,9 @@ Shows the tokens that match all of your filters, and deletes them if you add --y
 which are the records of deleted and expired tokens, are included.
 
 The command keeps protected tokens unless you add --include-protected. A token is protected if it is
-new, is in the middle of a bootstrap, belongs to a cluster that keeps reporting, is permanent, or
-was created with a key. A complete token is not protected, although its cluster may still need it,
-so never select tokens by age alone.
+new, is in the middle of a bootstrap, belongs to a cluster that reports or is seen running, is
+permanent, or was created with a key. A cluster that the service cannot see may still need its
+token, so do not select tokens by age alone.
 
 --silent-for selects the open and DNS tokens whose cluster was seen running, and of which no member
 answers any more. It never selects a cluster that the service cannot look at, unless a sync has

@@ -7,6 +7,7 @@ import { parse } from "hono/utils/cookie";
 import { hashKey, type KeyFile, parseKeyField } from "#discovery/access/key-file.ts";
 import type { SignInLink } from "#discovery/access/sign-in-link.ts";
 import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
+import { describeForClient } from "#discovery/registry/store.ts";
 import { RetryLaterError } from "#discovery/rules/rejection.ts";
 import { hasCode } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
@@ -27,7 +28,7 @@ export function addSignIn(app: App, services: HttpServices, keys: SessionKeys): 
     app.use(requireDirectRequest(services));
     app.get("/admin/sign-in", signInWithLink(services, link));
   }
-  app.post("/admin/sign-out", (c) => seeOther(`${getRootPath(c)}admin`, endSession(c.req.header("origin"))));
+  app.post("/admin/sign-out", signOut(services, keys));
   app.use(requireSession(services, keys));
 }
 
@@ -79,23 +80,52 @@ function requireDirectRequest({ clients }: HttpServices): HttpMiddleware {
   };
 }
 
-/** Requires a valid session, and sets the context's `caller`. */
-function requireSession({ access, clients, signInLink }: HttpServices, keys: SessionKeys): HttpMiddleware {
-  const findKeyName = (c: HttpContext, from: string): string | undefined => {
-    const session = readSession(c);
-    if (session === undefined) return undefined;
-    const verify = (given: SessionKeys): boolean => verifySession(session, given);
-    // The key of a sign-in link is random, so guesses need no limit.
-    const isValid =
-      signInLink === undefined ? access.checkSession(from, session.cookie, verify) : verify(keys);
-    return isValid ? session.keyName : undefined;
+/** The browser loses its cookie in any case, but the registry only hears of a session that was valid. */
+function signOut(services: HttpServices, keys: SessionKeys): HttpHandler {
+  return async (c) => {
+    const cookie = endSession(c.req.header("origin"));
+    try {
+      const session = await findSession(services, keys, c);
+      if (session !== undefined)
+        await services.discovery.endedSessions.end(session.cookie, session.expiresAt);
+      return seeOther(`${getRootPath(c)}admin`, cookie);
+    } catch (error) {
+      services.logger.warn({ error }, "could not store a sign-out");
+      const reason = error instanceof RetryLaterError ? error.problem : describeForClient(error);
+      return serveConsolePage(c, renderSignOutFailure(getRootPath(c), reason), {
+        status: 503,
+        headers: { "Set-Cookie": cookie },
+      });
+    }
   };
-  return (c, next) => {
+}
+
+/** Returns the request's session, if it is valid. @throws RetryLaterError */
+async function findSession(
+  { access, clients, discovery, signInLink }: HttpServices,
+  keys: SessionKeys,
+  c: HttpContext,
+): Promise<ConsoleSession | undefined> {
+  const session = readSession(c);
+  if (session === undefined) return undefined;
+  const verify = (given: SessionKeys): boolean => verifySession(session, given);
+  // The key of a sign-in link is random, so guesses need no limit.
+  const isSigned =
+    signInLink === undefined
+      ? access.checkSession(clients.getAddress(c), session.cookie, verify)
+      : verify(keys);
+  return isSigned && !(await discovery.endedSessions.has(session.cookie)) ? session : undefined;
+}
+
+/** Requires a valid session, and sets the context's `caller`. */
+function requireSession(services: HttpServices, keys: SessionKeys): HttpMiddleware {
+  const { clients, signInLink } = services;
+  return async (c, next) => {
     const from = clients.getAddress(c);
     const returnPath = c.req.path.slice(1) + new URL(c.req.url).search;
     let keyName: string | undefined;
     try {
-      keyName = findKeyName(c, from);
+      keyName = (await findSession(services, keys, c))?.keyName;
     } catch (error) {
       if (error instanceof RetryLaterError) return serveRetryLater(c, returnPath, error);
       throw error;
@@ -139,6 +169,8 @@ type SessionKeys = Pick<KeyFile, "listKeyDigests">;
 /** A session that has not expired. Its signature has not been checked yet. */
 interface ConsoleSession {
   readonly keyName: string;
+  /** Milliseconds since 1970. */
+  readonly expiresAt: number;
   /** The signed part, a dot and the signature. */
   readonly cookie: string;
 }
@@ -148,7 +180,7 @@ export function readSession(c: HttpContext): ConsoleSession | undefined {
   const cookies = given.filter((it) => it.length <= COOKIE_LENGTH_MAX && it.includes(NAME)).join(";");
   const name = cookies.includes(`__Host-${NAME}=`) ? `__Host-${NAME}` : NAME;
   const [cookie = "", end, keyName = ""] = /^(\d+):(.+)\.[^.]+$/.exec(parse(cookies, name)[name] ?? "") ?? [];
-  return Number(end) > Date.now() ? { keyName, cookie } : undefined;
+  return Number(end) > Date.now() ? { keyName, expiresAt: Number(end), cookie } : undefined;
 }
 
 export function verifySession({ keyName, cookie }: ConsoleSession, keys: SessionKeys): boolean {
@@ -164,7 +196,7 @@ export function startSession(origin: string | undefined, name: string, key: stri
   return generateCookie(NAME, cookie, buildCookieAttributes(origin, LIFETIME_SECONDS));
 }
 
-/** Returns the Set-Cookie value that deletes the cookie. A copy of the cookie stays valid until it expires. */
+/** Returns the Set-Cookie value that deletes the cookie. */
 export function endSession(origin: string | undefined): string {
   return generateCookie(NAME, "", buildCookieAttributes(origin, 0));
 }
@@ -203,6 +235,15 @@ function renderConsoleSignInPage(root: string, returnPath: string, errorMessage?
     main: html`<div class="card narrow"><h1>${title}</h1>
 ${errorMessage === undefined ? html`<p class="hint">Sign in to manage this service&rsquo;s tokens.</p>` : banner("bad", "Sign-in failed", formatMessageHtml(errorMessage))}
 <form method="post" action="${root}admin/sign-in" class="fields"><input type="hidden" name="place" value="${returnPath}"><input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>In the data directory&rsquo;s <code>admin.key</code>, or the file of <code>--admin-key</code></span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
+  };
+}
+
+function renderSignOutFailure(root: string, reason: string): PageContent {
+  const title = "Signed out in this browser only";
+  return {
+    title,
+    main: html`${verdict("bad", title, "The service could not store your sign-out, so a copy of your cookie stays valid for up to 12 hours.")}
+<p>The reason: ${formatMessageHtml(reason)}</p><p>To end the session everywhere, <a href="${root}docs/host/keys">replace your admin key</a>.</p>`,
   };
 }
 

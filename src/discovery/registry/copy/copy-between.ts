@@ -22,7 +22,7 @@ export type RegistryAddress =
 export async function copyBetween(
   from: RegistryAddress,
   to: RegistryAddress,
-  options: Pick<CopyOptions, "isLive" | "onProgress" | "beforePublish">,
+  options: Pick<CopyOptions, "isLive" | "pauses" | "onProgress" | "beforePublish">,
   files: readonly ServiceFile[] = [],
 ): Promise<CopyResult> {
   const keyspaces: Keyspace[] = [];

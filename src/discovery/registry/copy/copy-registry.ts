@@ -1,8 +1,10 @@
 /** Streams a registry from one store to another, and verifies the result. */
 
 import { hash } from "node:crypto";
+import { LASTING_RECORDS } from "#discovery/rules/activity.ts";
 import type { TokenRecord } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { isPaused, withPause } from "#discovery/rules/paused-token.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { isJsonObject } from "#lib/json-object.ts";
 import { plural } from "#lib/plural.ts";
@@ -28,6 +30,8 @@ export interface CopySource extends RegistryPosition {
   /** The expected number of tokens, including tombstones. */
   readonly count: number;
   tokens(): AsyncIterable<CopiedToken> | Iterable<CopiedToken>;
+  /** See `Registry.readRecord`. */
+  readRecord(name: string): Promise<string | undefined>;
   /** Whether the registry may have changes that `tokens` lacks. */
   isChanging(): Promise<boolean>;
   /** Whether `tokens` had to be converted from an earlier format. Only known once they have all been read. */
@@ -40,6 +44,7 @@ export interface CopyTarget {
   readonly location: string;
   /** Adds a token. The target may buffer it instead of storing it at once. */
   add(token: CopiedToken): Promise<void>;
+  addRecord(name: string, text: string): Promise<void>;
   /** Stores the buffered tokens, and then reads all tokens from the store. */
   readBack(): AsyncIterable<CopiedToken>;
   /**
@@ -55,6 +60,8 @@ export interface CopyOptions {
   readonly openTarget: () => Promise<CopyTarget>;
   /** Accepts a source that keeps changing. The copy skips the indexes and serials that the source may still use. */
   readonly isLive: boolean;
+  /** Pauses the waiting tokens, because the source may lack their later founders. */
+  readonly pauses?: boolean;
   /** Called after each token. Both numbers count tokens, including tombstones. */
   readonly onProgress?: (step: "copying" | "verifying", done: number, count: number) => void;
   /** Called once the copy is verified. If it throws, the target stays unusable, and the copy can be repeated. */
@@ -88,15 +95,20 @@ export async function copyRegistry(options: CopyOptions): Promise<CopyResult> {
 async function transfer(
   source: CopySource,
   target: CopyTarget,
-  { isLive, onProgress, beforePublish }: CopyOptions,
+  { isLive, pauses, onProgress, beforePublish }: CopyOptions,
 ): Promise<Inventory> {
   const jump = isLive ? INDEX_JUMP : 0;
   const sent = new Inventory();
   const stored = new Inventory();
-  for await (const { state, index } of source.tokens()) {
+  for await (const { state: found, index } of source.tokens()) {
+    const state = pauses === true ? withPause(found, true) : found;
     await target.add({ state, index: index + jump });
     sent.add(state);
     onProgress?.("copying", sent.count, source.count);
+  }
+  for (const name of LASTING_RECORDS) {
+    const text = await source.readRecord(name);
+    if (text !== undefined) await target.addRecord(name, text);
   }
   for await (const { state } of target.readBack()) {
     stored.add(state);
@@ -130,6 +142,7 @@ export class Inventory {
   count = 0;
   clusters = 0;
   members = 0;
+  paused = 0;
   hasConverted = false;
   #digest = 0n;
 
@@ -140,6 +153,7 @@ export class Inventory {
     this.hasConverted ||= hasConvertedFields(state);
     if (!isCluster(state)) return;
     this.clusters++;
+    if (isPaused(state)) this.paused++;
     this.members += state.members.length;
   }
 

@@ -7,6 +7,7 @@ import Database from "better-sqlite3";
 import { getCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
 import { needsConversion } from "#migrations/sqlite-registry.ts";
 import { CONVERTED_FORMAT } from "../sqlite/migrations.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
@@ -32,6 +33,7 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
       serial: index,
       indexFloor: index,
       tokens: () => readTokens(store, index, file),
+      readRecord: (name) => store.readRecord(name),
       isChanging: async () => wasServed || (await isRegistryInUse(file)),
       hasOldFormat: () => isOld,
       close: () => store.close(),
@@ -130,6 +132,10 @@ export class SqliteTarget implements CopyTarget {
     this.#batchRows += 1 + (cluster?.members.length ?? 0);
     if (this.#batchRows >= this.#batchRowsMax) this.#flush();
     return Promise.resolve();
+  }
+
+  addRecord(name: string, text: string): Promise<void> {
+    return this.#store.changeActivity(name, () => parseJsonObject(text) ?? {});
   }
 
   async *readBack(): AsyncGenerator<CopiedToken> {

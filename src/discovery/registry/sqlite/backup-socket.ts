@@ -6,7 +6,9 @@
  * 3. The service confirms with `whole` that checkpoints were suspended the entire time.
  *
  * Once the backup is in its final place, the client connects again and sends `saved TIME`. The service confirms with `recorded`.
+ * `quorate registry reopen` sends `reopen HASH|all` in the same way, and gets `reopened COUNT`.
  */
+
 import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
@@ -15,11 +17,14 @@ import type { Logger } from "pino";
 import { LAST_BACKUP } from "#discovery/rules/activity.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { type ShortPath, shortenSocketPath } from "#lib/files/socket-file.ts";
+import { setPaused } from "../pause-tokens.ts";
 import type { SqliteRegistry } from "./sqlite-registry.ts";
 
 /** A slower backup is aborted, because the WAL grows while checkpoints are suspended. */
 const HELD_MS_MAX = 600_000;
 const OWNER_ONLY = 0o600;
+
+type Store = Pick<SqliteRegistry, "holdFile" | "changeActivity" | "readPage" | "update">;
 
 export interface BackupSocket {
   /** Aborts any running backup. */
@@ -36,7 +41,7 @@ export function getBackupSocketPath(registry: string): string {
  * backups.
  */
 export async function openBackupSocket(
-  store: Pick<SqliteRegistry, "holdFile" | "changeActivity">,
+  store: Store,
   registry: string,
   logger: Logger,
 ): Promise<BackupSocket> {
@@ -69,14 +74,9 @@ export async function openBackupSocket(
     socket.once("close", end).once("data", (request) => {
       // The next backup may connect before this socket has closed.
       end();
-      const reply = (line: string): unknown => socket.end(`${line}\n`, () => socket.destroy());
-      const time = /^saved (\d{1,15})\n/.exec(String(request))?.[1];
-      if (time === undefined) reply("whole");
-      else
-        void store
-          .changeActivity(LAST_BACKUP, () => ({ time: Number(time) }))
-          .then(() => "recorded", getErrorMessage)
-          .then(reply);
+      void answer(store, String(request))
+        .catch(getErrorMessage)
+        .then((line) => socket.end(`${line}\n`, () => socket.destroy()));
     });
     socket.write("still\n");
   });
@@ -104,4 +104,14 @@ export async function openBackupSocket(
         current?.end();
       }),
   };
+}
+
+async function answer(store: Store, request: string): Promise<string> {
+  const hash = /^reopen (\w+)\n/.exec(request)?.[1];
+  if (hash !== undefined)
+    return `reopened ${await setPaused(store, false, hash === "all" ? undefined : hash)}`;
+  const time = /^saved (\d{1,15})\n/.exec(request)?.[1];
+  if (time === undefined) return "whole";
+  await store.changeActivity(LAST_BACKUP, () => ({ time: Number(time) }));
+  return "recorded";
 }

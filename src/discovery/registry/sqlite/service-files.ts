@@ -73,8 +73,8 @@ export function unpackServiceFiles(registry: string): string[] {
 }
 
 /**
- * Writes a backup's files to the data directory. Its keys replace existing keys, which a new server will have generated
- * at its first start. An existing certificate is kept, because it is probably newer.
+ * Writes a backup's files to the data directory. An existing certificate is kept, because it is probably newer. So is an
+ * existing admin key, because the backup's may have leaked. The ACME account key replaces one from a new server's first start.
  * @returns a message about each file that changed.
  * @throws EnvironmentError
  */
@@ -83,6 +83,10 @@ export function restoreServiceFiles(files: readonly ServiceFile[], dataDir: stri
     const target = join(dataDir, path);
     const existing = existsSync(target) ? readForeignPkiFile("key", target) : undefined;
     if (existing !== undefined && (existing.equals(content) || path.endsWith(".pem"))) return [];
+    if (existing !== undefined && path === ADMIN_KEY_FILE) {
+      writePrivateFile(`${target}.backup`, content);
+      return [`kept ${target}; the admin key from the backup is in ${target}.backup, and is not valid`];
+    }
     if (existing !== undefined) writePrivateFile(`${target}.replaced`, existing);
     writePrivateFile(target, content);
     const former = existing === undefined ? "" : `; the former key is in ${target}.replaced`;
@@ -90,7 +94,13 @@ export function restoreServiceFiles(files: readonly ServiceFile[], dataDir: stri
   });
 }
 
-function isBackup(file: string): boolean {
+/** Keeps a copy that is up to date from being taken for a backup. Call it after `unpackServiceFiles`. */
+export function markAsCurrent(registry: string): void {
+  useDatabase(registry, (db) => db.pragma("journal_mode = WAL"));
+}
+
+/** Whether the file is a backup that no service has opened yet. */
+export function isBackup(file: string): boolean {
   // Do not open a registry that is in use: closing the descriptor would release this process's lock on it.
   if (existsSync(`${file}-wal`)) return false;
   const header = Buffer.alloc(WRITE_VERSION_AT + 1);

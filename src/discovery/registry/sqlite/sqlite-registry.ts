@@ -459,6 +459,10 @@ export class SqliteRegistry implements Registry {
     return this.#run(() => new Map(this.#sql.allActivity.all().map((it) => [it.name, it.value])));
   }
 
+  readRecord(name: string): Promise<string | undefined> {
+    return this.#run(() => this.#sql.activity.get(name)?.value);
+  }
+
   changeActivity(name: string, change: (text: string | undefined) => object): Promise<void> {
     return this.#run(() => {
       const before = this.#sql.activity.get(name)?.value;

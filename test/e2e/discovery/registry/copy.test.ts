@@ -212,6 +212,7 @@ function createTombstoneSource(count: number, halfway?: () => Promise<unknown>):
     serial: 7,
     indexFloor: 6,
     tokens,
+    readRecord: () => Promise.resolve(undefined),
     isChanging: () => Promise.resolve(false),
     hasOldFormat: () => false,
   };

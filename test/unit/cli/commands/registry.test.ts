@@ -58,13 +58,17 @@ async function backUp(...store: string[]) {
   return { backup, keys: readKeys(data) };
 }
 
-test("a backup that replaces the registry's file restores the keys once, also over those of a first start", async () => {
+test("a backup that replaces the registry's file restores the keys once, but never an admin key that was changed", async () => {
   const { backup, keys } = await backUp();
   const data = createTemporaryFolder();
-  await serveOnce(data);
   copyFileSync(backup, join(data, "registry.db"));
-  expect(await serveOnce(data)).toContain("admin.key.replaced");
+  await serveOnce(data);
   expect(readKeys(data)).toEqual(keys);
+  writePrivateFile(join(data, "admin.key"), "admin after-the-leak-0123456789\n");
+  copyFileSync(backup, join(data, "registry.db"));
+  expect(await serveOnce(data)).toContain("admin.key.backup");
+  expect(readFileSync(join(data, "admin.key"), "utf8")).toContain("after-the-leak");
+  expect(readFileSync(join(data, "admin.key.backup"), "utf8")).toBe(keys[0]?.content);
   expect(readFileSync(join(data, "registry.db"), "latin1")).not.toContain(keys[0]?.content);
   expect(await serveOnce(data)).not.toContain("from the backup");
 });

@@ -51,7 +51,7 @@ test("the status follows a token from empty to complete, and lists a proxy", asy
     waiting: [{ name: "m1", since: "2026-01-02T03:05:05.000Z" }],
   });
 
-  await put(`${path}/a2`, "m2=https://10.0.0.2:2380");
+  await put(`${path}/a2`, "m2=http://10.0.0.2:2380");
   await put(`${path}/a3`, "m3=http://10.0.0.3:2380");
   const complete = await status();
   expect(complete).toMatchObject({
@@ -60,14 +60,14 @@ test("the status follows a token from empty to complete, and lists a proxy", asy
     registered: 3,
     missing: 0,
     waiting: [],
-    initial_cluster: "m1=http://10.0.0.1:2380,m1=http://10.0.0.1:7001,m2=https://10.0.0.2:2380",
+    initial_cluster: "m1=http://10.0.0.1:2380,m1=http://10.0.0.1:7001,m2=http://10.0.0.2:2380",
   });
   expect(complete.members.map(({ rank, role }) => [rank, role])).toEqual([
     [0, "member"],
     [1, "member"],
     [2, "proxy"],
   ]);
-  expect(complete.warnings.join()).toContain("mix http");
+  expect(complete.warnings.join()).toContain("even size");
 });
 
 test("the status is served only for ?status or its Accept type, so etcd never gets it", async () => {

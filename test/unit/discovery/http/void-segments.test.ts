@@ -57,3 +57,13 @@ test("a purge with an empty label deletes nothing", async () => {
   await admin.purge({ label: "", newerThanMs: 3_600_000, includeProtected: true, confirm: true });
   expect(await admin.list()).toHaveLength(3);
 });
+
+test("no spelling of a path gets past a reverse proxy's rule for /metrics or /admin", async () => {
+  const { send } = await start();
+  const prefixes = ["/x/..", "/.", "/x/%2e%2E", "/x/.%2e", "/x\\..", "/\\", "http://quorate.test/x/.."];
+  for (const path of prefixes.flatMap((prefix) => [`${prefix}/metrics`, `${prefix}/admin/tokens`]))
+    expect([path, await send("GET", path)]).toEqual([path, 400]);
+  for (const path of ["/metrics", "/openapi.json", "/docs/search?q=/../a\\b"])
+    expect([path, await send("GET", path)]).toEqual([path, 200]);
+  expect(await send("PUT", "/v2/keys/.a/b..c/_config/size", "value=3")).toBe(201);
+});

@@ -540,6 +540,29 @@ describe("a token", () => {
   });
 });
 
+describe("mixing http and https", () => {
+  const using = (n: number, ...schemes: string[]): RegisterRequest =>
+    request(n, {
+      value: schemes.map((scheme, at) => `m${n}=${scheme}://10.0.0.${n}:238${at}`).join(),
+      discoveryUrls: [],
+    });
+
+  test.each([
+    [["https"], ["http"]],
+    [["https"], ["https", "http"]],
+    [["http"], ["https"]],
+    [["http", "https"], ["https"]],
+  ])("after a founder with %j, rejects one with %j", (first, second) => {
+    const cluster = withRegistrations(newCluster(3), using(1, ...first));
+    expect(catchRejection(() => register(cluster, using(2, ...second))).code).toBe("scheme_mismatch");
+  });
+
+  test("accepts the same schemes in any order and number, and a proxy with any", () => {
+    const founders = [using(1, "http", "https"), using(2, "https", "http", "http")];
+    expect(register(withRegistrations(newCluster(2), ...founders), using(3, "http")).role).toBe("proxy");
+  });
+});
+
 describe("mixing v2 and v3 discovery", () => {
   const v3 = (n: number, changes: Partial<RegisterRequest> = {}): RegisterRequest =>
     request(n, {

@@ -32,7 +32,7 @@ describe("a cluster size", () => {
 
 describe("warnings about members", () => {
   test.each<[string, readonly string[], readonly string[]]>([
-    ["mixed schemes", ["a=http://a.example:1", "b=https://b.example:1"], ["mix http"]],
+    ["mixed schemes", ["a=http://a.example:1,a=https://a.example:2"], ["mix http"]],
     ["loopback", ["a=http://127.0.0.1:1", "b=http://127.0.0.1:2"], ["loopback or unspecified"]],
     ["names that differ in case", ["a=http://a.example:1", "A=http://b.example:1"], ["differ only in case"]],
     ["an IP address under https", ["a=https://10.0.0.1:1"], ["subject alternative name"]],
@@ -45,7 +45,7 @@ describe("warnings about members", () => {
     ],
     [
       "one port for two schemes",
-      ["a=http://a.example:1", "b=https://a.example:1"],
+      ["a=http://a.example:1,a=https://a.example:2", "b=https://a.example:1,b=http://a.example:3"],
       ["mix http", "share the host", "both advertise a.example:1"],
     ],
     ["the default name", ["default=http://a.example:1"], ['named "default"']],

@@ -117,6 +117,7 @@ export async function crashDuringCopy<From, To>(
           return {
             location: opened.location,
             add: (token) => opened.add(token).then(() => history.sendRequest(discovery)),
+            addRecord: (name, text) => opened.addRecord(name, text),
             readBack: () => opened.readBack(),
             async publish(position, hasConverted) {
               allowed = ["unfinished", complete];

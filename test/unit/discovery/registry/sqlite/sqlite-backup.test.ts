@@ -146,6 +146,8 @@ test("the backup socket allows one backup at a time", async () => {
   const listener = await openBackupSocket(
     {
       changeActivity: () => Promise.resolve(),
+      readPage: (query) => store.readPage(query),
+      update: (token, decide) => store.update(token, decide),
       holdFile: () => {
         held++;
         return release;
