@@ -95,6 +95,10 @@ export class Follower {
     return permit !== undefined && addresses.some((url) => isAllowed(permit, url));
   }
 
+  lookNow(token: Token): Promise<unknown> {
+    return this.#look(createWatch(token), "silent", this.#options.discovery.systemNow());
+  }
+
   askFounders(cluster: OpenCluster): Promise<readonly PeerAnswer[]> {
     return this.#founders.ask(cluster);
   }

@@ -2,7 +2,7 @@
 import type { RunningCluster } from "#discovery-api/messages/admin-api.ts";
 import type { ObservedCondition, ObservedState } from "#discovery-api/messages/token-status.ts";
 import { plural } from "#lib/plural.ts";
-import type { TokenCluster } from "./cluster.ts";
+import type { Token, TokenCluster } from "./cluster.ts";
 import { listCurrentVoters } from "./current-members.ts";
 import { getObservedCondition, getObservedState, STALE_MS } from "./follow/condition.ts";
 import { type Followed, isFollowable, type KnownMember, listKnownMembers } from "./follow/known-members.ts";
@@ -25,6 +25,8 @@ export interface Fault {
 /** Says whether the service itself may ask a token's members. */
 export interface Watcher {
   mayLookAt(cluster: Followed): boolean;
+  /** Looks once, outside the schedule, and resolves when the result is stored. */
+  lookNow(token: Token): Promise<unknown>;
 }
 
 export function listMembersIn(cluster: Followed, condition: ObservedCondition): readonly KnownMember[] {

@@ -40,6 +40,8 @@ const LOG_INTERVAL_MS = 10_000;
 const RECENT_DELETION_MS = 24 * 3_600_000;
 /** One request of a purge reads this many pages. */
 const PURGE_PAGES_MAX = 20;
+/** It reads no further page once it has this many silent clusters to look at. */
+const PURGE_LOOKS_MAX = 50;
 
 export interface EvictorOptions {
   readonly registry: Registry;
@@ -120,17 +122,24 @@ export class Evictor {
     };
     const isChosen = (state: TokenRecord): boolean => evaluatePurge(state, query, now()) === "deleted";
     let next = cursor;
-    for (let pages = 0; pages < PURGE_PAGES_MAX; pages++) {
+    // The service stops looking after a silent week, so it would not know of a cluster that has come back since.
+    const watcher = caller === undefined || query.silentForMs === undefined ? undefined : query.watcher;
+    const silent: TokenCluster[] = [];
+    for (let pages = 0; pages < PURGE_PAGES_MAX && silent.length < PURGE_LOOKS_MAX; pages++) {
       // Wait for a turn in the lane. Otherwise several purges would each read a page in every turn of the event loop.
       await ownLane.nextTurn();
       const page = await registry.scan(next);
       for (const state of page.states) if (evaluatePurge(state, query, now()) === "kept") count(state, true);
       const chosen = page.states.filter(isChosen);
-      for (const state of caller === undefined ? chosen : await this.#delete(page, chosen, isChosen, 0))
-        count(state, false);
+      if (watcher !== undefined) silent.push(...chosen.filter(isCluster));
+      else
+        for (const state of caller === undefined ? chosen : await this.#delete(page, chosen, isChosen, 0))
+          count(state, false);
       next = page.next;
       if (next === undefined) break;
     }
+    if (watcher !== undefined) await Promise.all(silent.map(({ token }) => watcher.lookNow(token)));
+    for (const state of await this.#deleteClusters(silent, isChosen, 0)) count(state, false);
     const networks = [...counts.values()];
     if (caller === undefined) return { networks, next };
     const { tokens, permanent, tombstones } = sumPurgeCounts(networks);
@@ -272,16 +281,24 @@ export class Evictor {
     isStillChosen: (stored: TokenCluster) => boolean,
     keptMs: number,
   ): Promise<readonly TokenRecord[]> {
-    const { registry, now } = this.#options;
     const forgotten = await page.forget(chosen.filter((state): state is Tombstone => !isCluster(state)));
-    const updates = chosen.filter(isCluster).map((seen) =>
+    return [...forgotten, ...(await this.#deleteClusters(chosen.filter(isCluster), isStillChosen, keptMs))];
+  }
+
+  async #deleteClusters(
+    chosen: readonly TokenCluster[],
+    isStillChosen: (stored: TokenCluster) => boolean,
+    keptMs: number,
+  ): Promise<readonly TokenCluster[]> {
+    const { registry, now } = this.#options;
+    const updates = chosen.map((seen) =>
       registry.update<TokenCluster | undefined>(seen.token, (stored) => {
         if (!isCluster(stored) || stored.createdIndex !== seen.createdIndex || !isStillChosen(stored))
           return { result: undefined };
         return { result: stored, states: [toEvictionTombstone(stored, now(), keptMs)], events: 1 };
       }),
     );
-    return [...forgotten, ...(await Promise.all(updates)).flatMap(({ result }) => result ?? [])];
+    return (await Promise.all(updates)).flatMap(({ result }) => result ?? []);
   }
 }
 

@@ -36,6 +36,7 @@ async function open() {
   const follower = {
     mayLook: true,
     mayLookAt: () => follower.mayLook,
+    lookNow: (_token: Token): Promise<unknown> => Promise.resolve(),
     askFounders: () => Promise.resolve([]),
   };
   const harness = await openHarness({
@@ -281,6 +282,32 @@ test("a purge by silence keeps a cluster that comes back after its token was rea
   };
   expect(await ask("storage/purge?confirm=true&silent-for=1m", "POST")).toEqual({ networks: [] });
   expect((await cluster.details()).running?.state).toBe("healthy");
+});
+
+test("a purge by silence looks once more before it deletes, but not for a preview", async () => {
+  const { run, ask, clock, follower } = await open();
+  const [back] = [await run("back", []), await run("gone", [])];
+  clock.now += 200 * HOUR_MS;
+  const looked: Token[] = [];
+  follower.lookNow = (token) => (looked.push(token) && token === back.token ? back.see() : Promise.resolve());
+  await ask("storage/purge?silent-for=7d", "POST");
+  expect(looked).toEqual([]);
+  await ask("storage/purge?confirm=true&silent-for=7d", "POST");
+  expect((await ask<TokenList>("tokens")).tokens.map(({ label }) => label)).toEqual(["back"]);
+});
+
+test("a purge by age keeps the clusters that are seen running, unless it includes protected tokens", async () => {
+  const { run, found, ask, clock } = await open();
+  await Promise.all([run("healthy"), found("never-seen")]);
+  await run("degraded", [1, 2]);
+  await run("gone", []);
+  clock.now += 5 * MINUTE_MS;
+  const purge = async (more = "") => {
+    await ask(`storage/purge?confirm=true&older-than=1m${more}`, "POST");
+    return (await ask<TokenList>("tokens")).tokens.map(({ label }) => label);
+  };
+  expect(await purge()).toEqual(["healthy", "degraded"]);
+  expect(await purge("&include-protected=true")).toEqual([]);
 });
 
 test("Prometheus' targets keep a learner and a member that is down, but no stranger, and need the admin key", async () => {

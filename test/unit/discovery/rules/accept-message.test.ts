@@ -2,6 +2,7 @@
  * The cost of signed messages, and their edge cases. test/unit/discovery/http/signed.test.ts follows them through the
  * service.
  */
+
 import { expect, test } from "vitest";
 import { findTokenProblem } from "#discovery/http/token-summary.ts";
 import type { SignedCluster, TokenRecord } from "#discovery/rules/cluster.ts";
@@ -13,6 +14,7 @@ import {
   listCurrentMembers,
 } from "#discovery/rules/current-members.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { isPaused, withPause } from "#discovery/rules/paused-token.ts";
 import { assessTokenHealth, getPhase } from "#discovery/rules/phase.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
@@ -318,4 +320,15 @@ test("a public service accepts an honest cluster of nine with long names, while 
     report(NOW, 1, { size: 9, members, health: health(NOW, { members: checked, alarms: listAlarms(22) }) }),
   );
   expect(listCurrentMembers(token.cluster)).toHaveLength(11);
+});
+
+test("a paused token takes a founder that repeats, and its cluster's report, but no new founder", () => {
+  const token = new SignedToken();
+  token.send(descriptor(NOW));
+  token.send(registration(NOW, 1));
+  token.state = withPause(token.cluster, true);
+  token.send(registration(NOW + 1, 1));
+  expect(token.reject(registration(NOW, 2))).toBe("token_paused");
+  token.send(report(NOW, 1));
+  expect([getPhase(token.cluster, NOW), isPaused(token.cluster)]).toEqual(["running", false]);
 });

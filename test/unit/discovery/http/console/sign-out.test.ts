@@ -4,7 +4,7 @@ import { startSession } from "#discovery/http/console/sign-in.ts";
 import { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { StoreError } from "#discovery/registry/store.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { ADMIN_KEY, startService, startStore } from "../../support/start-service.ts";
+import { ADMIN_KEY, startService, startStore } from "#test/unit/discovery/support/start-service.ts";
 
 const signIn = (key = ADMIN_KEY): string => startSession("http://a", "ops", key).split(";")[0] ?? "";
 const open = async (url: string, cookie: string) =>
