@@ -39,6 +39,12 @@ export async function identifyServer(url: string, probe: ServerProbe): Promise<O
     ...["/version", "/v2/config/local/proxy", "/members"].map(fetchBody),
   ]);
   if (!(status instanceof RpcError)) return undefined;
+  if (status.message.startsWith("proxy: this proxy is read-only"))
+    return {
+      code: "endpoint_proxy",
+      what: "is a read-only proxy, which forwards no v3 calls",
+      fix: USE_MEMBER,
+    };
   if (members.startsWith('[{"id":'))
     return { code: "endpoint_peer_port", what: "is a peer port, not a client port", fix: USE_MEMBER };
   if (version?.startsWith('{"quorate":'))

@@ -99,6 +99,7 @@ export interface NodeConfig {
   readonly raftWriteTimeoutMs: number;
 
   readonly proxy: "off" | "on" | "readonly";
+  readonly proxyLendsCert: boolean;
   readonly proxyFailureWaitMs: number;
   readonly proxyRefreshIntervalMs: number;
   readonly proxyDialTimeoutMs: number;

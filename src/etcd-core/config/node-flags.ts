@@ -14,6 +14,7 @@ import { USE_JOIN } from "./agent-only.ts";
 import type { SettingRules } from "./etcd-dialect.ts";
 import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";
 import { declareFormerFlags, withCurrentNames } from "./former-flags.ts";
+import { LEND_CERT_FLAG } from "./lend-certificate.ts";
 import { defaultOnly, extensionFlag, type NodeFlag, noEffect, OBSOLETE, withNote } from "./node-flag.ts";
 
 const FALLBACK_FLAG = goChoice(
@@ -282,6 +283,7 @@ const GROUPS = {
   },
   Proxy: {
     proxy: goChoice("run as a proxy instead of a member", ["off", "readonly", "on"], "off"),
+    "proxy-lend-cert": extensionFlag(LEND_CERT_FLAG),
     "proxy-failure-wait": goInteger("how long to avoid a failed endpoint, in milliseconds", 5000, "uint"),
     "proxy-refresh-interval": goInteger(
       "how often to refresh the member list and check health, in milliseconds",

@@ -325,6 +325,7 @@ function buildNodeConfig(
     raftWriteTimeoutMs: settings.raftWriteTimeout,
 
     proxy: settings.proxy,
+    proxyLendsCert: settings.proxyLendCert,
     proxyFailureWaitMs: settings.proxyFailureWait,
     proxyRefreshIntervalMs: settings.proxyRefreshInterval,
     proxyDialTimeoutMs: settings.proxyDialTimeout,

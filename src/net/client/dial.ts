@@ -70,6 +70,7 @@ export function openSocket(target: DialTarget, options: DialOptions, tunnel?: So
     ? loadNodeTls().connect({ ...address, ...buildTlsOptions(target, tls?.()), socket: tunnel })
     : connectPlain(address);
   socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+  if (secure) socket.prependOnceListener("error", removeNodeAdvice);
 
   const startTimeout = (ms: number): IoTimeout | undefined => {
     const fail = (): void =>
@@ -96,6 +97,12 @@ export function openSocket(target: DialTarget, options: DialOptions, tunnel?: So
   else if (secure) socket.once("connect", onConnect);
   // Finish on "error" as well as on "close", because a caller may already retry between the two events.
   return socket.once(getReadyEvent(target), finish).once("error", finish).once("close", finish);
+}
+
+/** Node advises its own flag when it distrusts a certificate. That does not help, because quorate chooses the CAs itself. */
+function removeNodeAdvice(error: Error): void {
+  const advice = /; [^;]*\bNode\.js\b.*/;
+  if (advice.test(error.message)) error.message = error.message.replace(advice, "");
 }
 
 /** Names the event after which the socket can carry a request. */

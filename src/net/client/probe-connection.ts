@@ -4,7 +4,7 @@
 import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
 import type { ClientTls } from "../pki/tls.ts";
-import { describeTlsError } from "../pki/tls-error.ts";
+import { describeTlsError, isCertificateRejected } from "../pki/tls-error.ts";
 import { getReadyEvent, openSocket } from "./dial.ts";
 import { type DialTarget, formatHostHeader, parseDialTarget } from "./dial-target.ts";
 
@@ -39,8 +39,6 @@ export type ProbeResult =
 const HTTP2 = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 /** The first bytes of a TLS alert and of a TLS handshake record. */
 const TLS_RECORDS = ["\x15\x03", "\x16\x03"];
-const WANTS_CERTIFICATE =
-  /certificate required|bad certificate|unknown certificate authority|handshake failure/;
 /** The reason for a connection that closed without an alert. */
 const CLOSED = "EOF";
 
@@ -61,7 +59,7 @@ export async function probeConnection(
   if (found.type === "connected" && sendsGreeting && !target.secure && looksLikeTls(found.answer))
     return { type: "tls" };
   if (found.type !== "failed" || !target.secure) return found;
-  if (WANTS_CERTIFICATE.test(found.reason)) return { type: "wantsCertificate" };
+  if (isCertificateRejected(found.reason)) return { type: "wantsCertificate" };
   if (found.reason !== CLOSED) return found;
   // etcd's client port closes silently both when it has no TLS and when it requires a certificate. A plain connection
   // tells the two cases apart.

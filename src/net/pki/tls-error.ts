@@ -2,6 +2,8 @@
  * Translates OpenSSL's errors to Go's wording, which operators and log pipelines know from etcd.
  * Source: Go `crypto/tls/alert.go`, RFC 8446 §6.
  */
+import { getErrorCode, isError } from "#lib/errors.ts";
+
 const ALERTS: Readonly<Record<number, string>> = {
   10: "unexpected message",
   20: "bad record MAC",
@@ -52,6 +54,16 @@ const LOCAL_ERRORS: Readonly<Record<string, string>> = {
 
 /** Whether OpenSSL's verification code means that a chain does not lead to a trusted CA. */
 export const isUnknownAuthority = (code = ""): boolean => LOCAL_ERRORS[code] === UNKNOWN_AUTHORITY;
+
+/** Whether an error, or its cause, says that a server's certificate is not from a trusted CA. */
+export function isDistrusted(error: unknown): boolean {
+  return [error, isError(error) && error.cause].some((each) => isUnknownAuthority(getErrorCode(each)));
+}
+
+/** Whether a failure, in Go's wording, says that the server wants a client certificate, or another one. */
+export function isCertificateRejected(reason: string): boolean {
+  return /remote error: tls: (?:.*certificate|handshake failure)/.test(reason);
+}
 
 const ALERT_NUMBER = /SSL alert number (\d+)/;
 

@@ -2,13 +2,17 @@
 
 import type { Logger } from "pino";
 import type { Member } from "#etcd-api/peers/member.ts";
-import { getErrorMessage } from "#lib/errors.ts";
+import type { Problem } from "#lib/errors.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
+import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
 import { type DialTarget, parseDialTarget } from "#net/client/dial-target.ts";
+import { PeerUnreachableError } from "#net/client/http-client.ts";
 
 export interface EndpointsOptions {
   /** How long an endpoint stays unavailable after a failure. */
   readonly failureWaitMs: number;
+  /** Returns the way out for an error that is about certificates. */
+  readonly advise?: (error: unknown) => string | undefined;
   readonly logger: Logger;
   /** Returns a number in [0, 1). */
   readonly random?: () => number;
@@ -25,6 +29,11 @@ export class Endpoint {
   failure: string | undefined;
   /** Why the member fails its health check. It stays unset if all members fail alike, as during an election. */
   illness: string | undefined;
+  /**
+   * Set while one side does not accept the other's certificate. With TLS 1.3, a member only rejects ours after the
+   * connection seems ready, so a gRPC client would never hear why. Hence no client tries it until a health check gets through.
+   */
+  tlsProblem: Problem | undefined;
   /** False during the failure wait, in which no request tries it. */
   isAvailable = true;
   /** How long the last new connection took, including its check. */
@@ -39,13 +48,24 @@ export class Endpoint {
 
   /** Marks the endpoint unavailable for `failureWaitMs`. */
   fail(error: unknown): void {
+    this.tlsProblem = this.findTlsProblem(error) ?? this.tlsProblem;
     if (!this.isAvailable) return;
     const { failureWaitMs, logger } = this.#options;
     this.isAvailable = false;
-    this.failure = `${this.url.text} failed (${getErrorMessage(error)})`;
+    this.failure = this.#describe(error);
     logger.info({ endpoint: this.url.text }, "marked endpoint unavailable");
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.forgetFailure(), clampTimerMs(failureWaitMs)).unref();
+  }
+
+  findTlsProblem(error: unknown): Problem | undefined {
+    const advice = this.#options.advise?.(error);
+    return advice === undefined ? undefined : { problem: this.#describe(error), advice };
+  }
+
+  #describe(error: unknown): string {
+    const reason = error instanceof PeerUnreachableError ? error.reason : describeNetworkFailure(error);
+    return `${this.url.text} failed (${reason})`;
   }
 
   /** Lets requests try the endpoint again. It still counts as failed, so the proxy keeps saying why. */
@@ -66,12 +86,12 @@ export class Endpoint {
 
   /** Whether a new connection is expected to succeed. */
   get isReachable(): boolean {
-    return this.failure === undefined && this.mismatch === undefined;
+    return this.failure === undefined && this.mismatch === undefined && this.tlsProblem === undefined;
   }
 
   /** Why it is not known to work. */
   get problem(): string | undefined {
-    return this.illness ?? this.mismatch ?? this.failure;
+    return this.tlsProblem?.problem ?? this.illness ?? this.mismatch ?? this.failure;
   }
 }
 
@@ -95,8 +115,11 @@ export class Endpoints {
   available(): readonly Endpoint[] {
     const confirmed = this.confirmed();
     const doubtful = this.all.filter(
-      ({ isAvailable, problem, illness }) =>
-        isAvailable && problem !== undefined && (illness === undefined || confirmed.length === 0),
+      ({ isAvailable, problem, illness, tlsProblem }) =>
+        isAvailable &&
+        tlsProblem === undefined &&
+        problem !== undefined &&
+        (illness === undefined || confirmed.length === 0),
     );
     return [...confirmed, ...doubtful];
   }

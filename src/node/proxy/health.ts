@@ -18,7 +18,7 @@ const REQUEST = { method: "GET", path: "/health?exclude=NOSPACE", responseBytesM
 export interface HealthOptions {
   readonly endpoints: Endpoints;
   /** Returns why a member is not healthy, or undefined if it is. */
-  readonly ask: (url: DialTarget) => Promise<string | undefined>;
+  readonly ask: (endpoint: Endpoint) => Promise<string | undefined>;
   /** Closes the established connections to a client URL. */
   readonly disconnect: (reason: string, url: DialTarget) => void;
   readonly logger: Logger;
@@ -55,7 +55,7 @@ export class HealthChecks {
   async #findWorse(): Promise<ReadonlyMap<Endpoint, string>> {
     const { endpoints, ask } = this.#options;
     const results = await Promise.all(
-      endpoints.all.map(async (endpoint) => ({ endpoint, problem: await ask(endpoint.url) })),
+      endpoints.all.map(async (endpoint) => ({ endpoint, problem: await ask(endpoint) })),
     );
     const alternatives = results.filter(({ endpoint }) => endpoint.isReachable);
     const hasHealthy = alternatives.some(({ problem }) => problem === undefined);
@@ -83,14 +83,20 @@ export class HealthChecks {
 }
 
 /** Returns why a member is not healthy, or undefined if it is. Source: etcd `server/etcdserver/api/etcdhttp/health.go`. */
-export async function askHealth(url: DialTarget, options: MemberRequestOptions): Promise<string | undefined> {
-  const describe = (detail: string): string => `${url.text} fails its health check (${detail})`;
+export async function askHealth(
+  endpoint: Endpoint,
+  options: MemberRequestOptions,
+): Promise<string | undefined> {
+  const { text } = endpoint.url;
+  const describe = (detail: string): string => `${text} fails its health check (${detail})`;
   try {
-    const { status, body } = await requestMember(url.text, REQUEST, options);
+    const { status, body } = await requestMember(text, REQUEST, options);
+    endpoint.tlsProblem = undefined;
     if (status === 200) return undefined;
     const reason = parseJsonObject(body)?.["reason"];
     return describe(typeof reason === "string" && reason !== "" ? reason : `status ${status}`);
   } catch (error) {
+    endpoint.tlsProblem = endpoint.findTlsProblem(error);
     return describe(error instanceof PeerUnreachableError ? error.reason : getErrorMessage(error));
   }
 }

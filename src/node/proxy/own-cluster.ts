@@ -98,10 +98,12 @@ export class OwnCluster {
     const { source, file } = this.#options;
     if (this.#refusal !== undefined) return { problem: this.#refusal, advice: adviseOnRefusal(source, file) };
     const reasons = this.endpoints.all.flatMap(({ problem }) => problem ?? []);
+    const advice =
+      this.endpoints.all.find(({ tlsProblem }) => tlsProblem)?.tlsProblem?.advice ?? CHECK_MEMBERS;
     const cluster = `this proxy's cluster ${formatId(this.#known.clusterId ?? 0n)}`;
     return this.endpoints.all.length === 0
       ? { problem: `${cluster} has no client URL to forward to`, advice: "check --advertise-client-urls" }
-      : { problem: `no member of ${cluster} can be used: ${reasons.join(", ")}`, advice: CHECK_MEMBERS };
+      : { problem: `no member of ${cluster} can be used: ${reasons.join(", ")}`, advice };
   }
 
   /** Wakes every second, because a request may find at any time that no member is left. */

@@ -10,7 +10,7 @@ import {
   type Survey,
 } from "#etcd-api/peers/choose-cluster.ts";
 import { getMembers } from "#etcd-api/peers/peer-requests.ts";
-import { toProblem } from "#lib/errors.ts";
+import { formatProblem, toProblem } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { isMajority } from "#lib/quorum.ts";
@@ -18,6 +18,7 @@ import { lastingResolver } from "#lib/resolver.ts";
 import { type MemberRequestOptions, PeerUnreachableError } from "#net/client/http-client.ts";
 import type { ClusterSource, FirstPeers } from "../bootstrap/cluster-source.ts";
 import type { KnownCluster } from "./cluster-file.ts";
+import { adviseOnPeerTls } from "./member-tls.ts";
 
 /** A name server that does not answer must not keep the proxy from asking its saved peers again. */
 const LOOKUP_MS = 3000;
@@ -118,10 +119,8 @@ export class Peers {
     try {
       answer = { url, cluster: await getMembers(url, this.#options) };
     } catch (error) {
-      answer = {
-        url,
-        failure: error instanceof PeerUnreachableError ? error.reason : toProblem(error).problem,
-      };
+      const problem = error instanceof PeerUnreachableError ? error.reason : toProblem(error).problem;
+      answer = { url, failure: formatProblem({ problem, advice: adviseOnPeerTls(error) }) };
     }
     this.onAnswer(answer);
     return answer;

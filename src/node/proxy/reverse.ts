@@ -106,6 +106,9 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
           endpoint.fail(error);
           onFailure(endpoint, error);
         }
+        // A member that has rejected the handshake has not read the request.
+        if (body.isComplete && !request.reusedSocket && endpoint.findTlsProblem(error) !== undefined)
+          continue;
         if (!REPEATABLE_METHODS.has(method) || !body.isComplete)
           throw new UnknownOutcomeError(`no response from ${endpoint.url.text}: ${getErrorMessage(error)}`);
       }

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import { Code } from "#etcd-api/proto/rpc-error.ts";
 import { percentEncode } from "#etcd-api/server/percent-encode.ts";
-import { formatProblem } from "#lib/errors.ts";
+import { formatProblem, type Problem } from "#lib/errors.ts";
 import { getBudgetAccount, READ_AHEAD_BYTES } from "#lib/limits/memory-budget.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { truncateMiddle } from "#lib/truncate.ts";
@@ -26,6 +26,12 @@ const REFUSAL_MS = 1000;
 const REFUSALS_MAX = 64;
 /** Clients limit the trailers to 8 KiB. */
 const MESSAGE_LENGTH_MAX = 2000;
+
+export const READONLY: Problem = {
+  problem: "this proxy is read-only (--proxy readonly), so it only forwards GET requests, and no v3 calls",
+  advice:
+    "use a member's client URL, or run the proxy with --proxy on, and give the client a user that may only read",
+};
 
 export interface TunnelsOptions {
   readonly cluster: ProxiedCluster;
@@ -64,13 +70,13 @@ export class Tunnels {
     const { cluster, upstream, isReadonly } = this.#options;
     if (isReadonly) {
       this.#info({}, "a read-only proxy forwards HTTP/1.1 only");
-      client.destroy();
-      return;
+      // Clients would retry `Unavailable` until their deadline, and then report that instead.
+      return this.#refuse(client, Code.failedPrecondition, READONLY);
     }
     const unread = getBudgetAccount(client)?.addMeter(() => client.readableLength);
     const untilMs = performance.now() + WAIT.limitMs;
     while (!client.destroyed) {
-      if (performance.now() >= untilMs) return this.#refuse(client);
+      if (performance.now() >= untilMs) return this.#refuse(client, Code.unavailable, cluster.explain());
       unread?.update();
       const connection = await upstream.connect({
         cluster,
@@ -86,13 +92,13 @@ export class Tunnels {
     }
   }
 
-  #refuse(client: Socket): void {
+  #refuse(client: Socket, code: Code, problem: Problem): void {
     if (this.#refused.size >= REFUSALS_MAX) {
       client.destroy();
       return;
     }
     this.#refused.add(client);
-    refuse(client, `proxy: ${formatProblem(this.#options.cluster.explain())}`);
+    refuse(client, code, `proxy: ${formatProblem(problem)}`);
   }
 }
 
@@ -116,7 +122,7 @@ function getBacklogBytes(target: Socket): number {
 }
 
 /** Fails the client's waiting calls with a reason, and then makes it reconnect. */
-function refuse(client: Socket, message: string): void {
+function refuse(client: Socket, code: Code, message: string): void {
   // Node throws if one buffered chunk ends the session and another one follows, so join them.
   if (client.readableLength > 0) client.unshift(client.read(client.readableLength));
   const session = performServerHandshake(client, {
@@ -126,7 +132,7 @@ function refuse(client: Socket, message: string): void {
   const headers = {
     ":status": 200,
     "content-type": "application/grpc",
-    "grpc-status": Code.unavailable,
+    "grpc-status": code,
     "grpc-message": percentEncode(truncateMiddle(message, MESSAGE_LENGTH_MAX)),
   };
   // A session that closes waits for the client to do the same, which it may never do.

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
-import { READY } from "#test/support/lab/etcd.ts";
+import { PROXY_READY, READY } from "#test/support/lab/etcd.ts";
 import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { addSettings, type Host, type Settings } from "#test/support/lab/fleet/host.ts";
 import { findJoinUrl } from "#test/support/lab/fleet/under-join.ts";
@@ -49,7 +49,7 @@ async function openVacancy(fleet: Fleet, founder: Host, settings?: Settings): Pr
 }
 
 test("a weaker machine joins only with the flag, and status names it", async (context) => {
-  const { fleet, m1, m2 } = await openFleet(context, 1);
+  const { lab, fleet, m1, m2 } = await openFleet(context, 1);
   await openVacancy(fleet, m1);
   const members = await fleet.listMembers(m1);
   const open = listClientFlags(m2, "http");
@@ -71,6 +71,10 @@ test("a weaker machine joins only with the flag, and status names it", async (co
   const m3 = await fleet.provision("m3");
   const proxy = { etcdFlags: listClientFlags(m3, "http"), env, flags: ["--discovery-fallback=proxy"] };
   await expectRejection(m3, proxy, /plain text, but m1 demands/);
+  const sidecar = { etcdFlags: [...proxy.etcdFlags, "--proxy=on"], flags: ["--proxy-lend-cert"] };
+  await m3.start(sidecar).waitForOutput(PROXY_READY);
+  const version = ["-s", `${m3.clientUrl.replace("https:", "http:")}/version`];
+  expect(await lab.ok("curl", version, { place: fleet.hub })).toContain("etcdserver");
   expect((await fleet.operate("status --json")).output).toContain('"less_protection_allowed"');
   await m2.restart({ etcdFlags: open });
   await m2.program.waitForOutput(READY);

@@ -33,6 +33,7 @@ const PROGRAMS = [
       "test/unit/node/proxy/start.test.ts",
       "test/e2e/discovery/v3.test.ts",
       "test/e2e/node/members.test.ts",
+      "test/e2e/node/proxies/certificates.test.ts",
       "test/e2e/node/name-server.test.ts",
     ],
   },

@@ -1,5 +1,7 @@
 /** Decides which of etcd's settings the agent supplies, and their values. */
 import { isIP } from "node:net";
+import { findOpenListener } from "#etcd-core/config/lend-certificate.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type ListenUrl, parseUrls } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
@@ -150,10 +152,10 @@ export function applyDefaults(
   const { settings, derivedTls } = chooseSettings(command.etcd, placement, paths);
   // etcd would name the directory after the member, and so lose its data when the host name changes.
   const etcd = command.etcd.supply({ ...settings, name, "data-dir": command.config.dataDir });
-  const { discovery, discoveryTls, nameServers, logFormat = "auto" } = command.config;
-  const config = { ...etcd.config, discovery, discoveryTls, nameServers, logFormat };
+  const { discovery, discoveryTls, nameServers, proxyLendsCert, logFormat = "auto" } = command.config;
+  const config = { ...etcd.config, discovery, discoveryTls, nameServers, proxyLendsCert, logFormat };
   const member = { ...toMemberSettings(config), derivedTls };
-  if (command.fallsBackToProxy) assertNoOpenProxy(member);
+  if (command.fallsBackToProxy && derivedTls.client) assertNoOpenProxy(config);
   const given = command.settings.credentials;
   const credentials = derivedTls.client ? toRootCredentials(given, member, paths) : given;
   const policy = { ...command.settings.policy, retention: config.v3.autoCompaction };
@@ -179,17 +181,15 @@ function toRootCredentials(
   };
 }
 
-/**
- * Throws if a proxy would accept plain HTTP. A proxy presents its own certificate to the members on behalf of all its
- * clients, so it would let everybody in.
- */
-function assertNoOpenProxy({ derivedTls, listenClientUrls, listenClientHttpUrls }: MemberSettings): void {
-  const plain = [...listenClientUrls, ...listenClientHttpUrls].find(({ scheme }) => scheme === "http");
-  if (derivedTls.client && plain !== undefined)
+/** Throws if a proxy would withhold its certificate. Members with derived certificates demand one, so it could never work. */
+function assertNoOpenProxy(config: NodeConfig): void {
+  const open = findOpenListener(config, true);
+  if (open !== undefined)
     throw new UsageError(
-      `as a proxy, this machine would let anybody who reaches ${plain.text} use the cluster without a certificate`,
+      `as a proxy, this machine would let anybody who reaches ${open.text} use the cluster without a certificate`,
       {
-        advice: "remove that URL, or use --discovery-fallback wait instead of a proxy",
+        advice:
+          "remove that URL, use --discovery-fallback wait instead of a proxy, or set --proxy-lend-cert to allow it",
       },
     );
 }

@@ -52,7 +52,8 @@ const OTHER_BOOTSTRAP_SETTINGS = /^(?:initial-cluster$|discovery-(?!fallback|pro
 /** The flags of `quorate join` that may also appear among etcd's settings. */
 const AGENT_FLAGS: FlagTable = Object.fromEntries(
   Object.entries(mergeFlagGroups(JOIN_FLAGS)).filter(
-    ([name]) => AGENT_FLAG_NAMES.includes(name) || name === "discovery-fallback",
+    ([name]) =>
+      AGENT_FLAG_NAMES.includes(name) || name === "discovery-fallback" || name === "proxy-lend-cert",
   ),
 );
 /** All flags that a wrapped command may have. */

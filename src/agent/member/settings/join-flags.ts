@@ -6,6 +6,7 @@ import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
 import { parseMaintenanceWindow } from "#agent/rules/space.ts";
 import { DISCOVERY_TLS_FLAGS } from "#discovery-api/client/discovery-tls-flags.ts";
 import { joinUrlFlag, SECRET_FLAGS } from "#discovery-api/signed/secret-flags.ts";
+import { LEND_CERT_FLAG } from "#etcd-core/config/lend-certificate.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import {
   boolean,
@@ -49,6 +50,7 @@ export const JOIN_FLAGS = {
       ["proxy", "exit", "wait"],
       "exit",
     ),
+    "proxy-lend-cert": LEND_CERT_FLAG,
     "join-only": boolean("only join a running cluster, and never create a new one; needs a join URL"),
     rejoin: boolean(
       "if the data is damaged, or belongs to another cluster or a removed member, move it aside and join as a new member; needs a join URL",

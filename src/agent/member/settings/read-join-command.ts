@@ -72,6 +72,7 @@ export function readJoinCommand(
     ...((tls.caFile || tls.certFile) && { discoveryTls: tls }),
     ...(flags.given.has("name-server") && { nameServers: values.nameServer }),
     logFormat: values.logFormat,
+    proxyLendsCert: values.proxyLendCert,
   };
   const { text: joinUrl, hasJoinUrl } = etcd.discovery;
   const { secretFile } = values;
@@ -97,7 +98,8 @@ export function readJoinCommand(
       quotaBytes: member.quotaBytes,
       retention: config.v3.autoCompaction,
     },
-    allowsLessProtection: values.allowLessProtection,
+    // For a machine that can only be a proxy, both flags say the same.
+    allowsLessProtection: values.allowLessProtection || (config.proxy !== "off" && values.proxyLendCert),
     agentPort: hasPort ? values.agentPort : undefined,
     extraHosts: values.tlsSan,
     revoked: values.revoked,

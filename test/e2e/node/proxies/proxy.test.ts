@@ -105,17 +105,19 @@ describe.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_name, found) => {
     const member = await startMember(lab, etcd, { name: "m1", peerPort, scheme: "https", flags });
     await waitUntilReady([member]);
 
-    const proxy = await startProxy(lab, "p1", ["--proxy", "on", ...flags]);
+    const proxy = await startProxy(lab, "p1", ["--proxy", "on", "--proxy-lend-cert", ...flags]);
     await etcdctl(lab, etcd, [proxy.url], "2", DIRECT, "set", "/a", "one");
     await etcdctl(lab, etcd, [proxy.url], "3", "put", "b", "one");
     expect(await etcdctl(lab, etcd, [proxy.url], "3", "get", "b", "--print-value-only")).toBe("one");
 
-    const reading = await startProxy(lab, "p2", ["--proxy", "readonly", ...flags]);
+    const reading = await startProxy(lab, "p2", ["--proxy", "readonly", "--proxy-lend-cert", ...flags]);
     expect(await etcdctl(lab, etcd, [reading.url], "2", DIRECT, "get", "/a")).toBe("one");
     expect(await v2(reading.url, "/v2/keys/a", { method: "PUT", body: "value=2" })).toEqual({
       status: 501,
       text: "",
     });
+    await expect(etcdctl(lab, etcd, [reading.url], "3", "get", "b")).rejects.toThrow("proxy is read-only");
+    expect((await lab.run(QUORATE, ["doctor", reading.url])).output).toContain("is a read-only proxy");
     expect(await etcdctl(lab, etcd, [reading.url], "2", DIRECT, "get", "/a")).toBe("one");
   });
 });

@@ -37,7 +37,9 @@ test("peers are dialed over TLS with certificates loaded for each request", asyn
     expect(await getVersion(url, { tls, timeoutMs: 5_000 })).toMatchObject({ server: "3.5.16" });
     expect(loads).toBe(i);
   }
-  await expect(getVersion(url, { tls: undefined, timeoutMs: 5_000 })).rejects.toThrow(/certificate/);
+  await expect(getVersion(url, { tls: undefined, timeoutMs: 5_000 })).rejects.toThrow(
+    /self-signed certificate$/,
+  );
   await expect(getVersion(url.replace("https", "http"), { tls, timeoutMs: 5_000 })).rejects.toThrow(
     "hang up",
   );

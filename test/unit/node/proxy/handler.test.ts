@@ -85,6 +85,8 @@ test("a read-only proxy answers 501 to every method except GET", async () => {
     const response = await fetch(`${url}/v2/keys/a`, { method });
     expect([method, response.status, await response.text()]).toEqual([method, 501, ""]);
   }
+  const read = await fetch(`${url}/v3/kv/range`, { method: "POST" });
+  expect([read.status, await read.text()]).toEqual([501, expect.stringContaining("--proxy readonly")]);
   expect(member.seen).toHaveLength(1);
 });
 

@@ -7,7 +7,7 @@ import { createLogger } from "#lib/log/logger.ts";
 import type { DialTarget } from "#net/client/dial-target.ts";
 import type { ClusterSource } from "#node/bootstrap/cluster-source.ts";
 import { ClusterFile, type KnownCluster } from "#node/proxy/cluster-file.ts";
-import { Endpoints } from "#node/proxy/endpoints.ts";
+import { type Endpoint, Endpoints } from "#node/proxy/endpoints.ts";
 import { HealthChecks } from "#node/proxy/health.ts";
 import { OwnCluster } from "#node/proxy/own-cluster.ts";
 import { Peers } from "#node/proxy/peers.ts";
@@ -24,7 +24,7 @@ const network = new Map<string, () => Promise<Cluster>>();
 const unhealthy = new Set<string>();
 const hanging = new Set<string>();
 
-function askHealth({ text }: DialTarget): Promise<string | undefined> {
+function askHealth({ url: { text } }: Endpoint): Promise<string | undefined> {
   if (hanging.has(text)) return new Promise((resolve) => setTimeout(resolve, 2000, "timeout"));
   return Promise.resolve(unhealthy.has(text) ? "no leader" : undefined);
 }

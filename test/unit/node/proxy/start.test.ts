@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { connect as connectHttp2 } from "node:http2";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -13,7 +14,7 @@ import type { Proxy } from "#node/proxy/start.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createTestAuthority, listTlsFlags } from "../authority.ts";
-import { exchange, type FakeMember, findUnusedUrl, openMember } from "./support.ts";
+import { type FakeMember, findUnusedUrl, openMember } from "./support.ts";
 import { newDataDir, openCluster, start, text } from "./whole-proxy.ts";
 
 test("the proxy finds the members through any live peer, and saves their URLs", async () => {
@@ -229,7 +230,11 @@ test("the proxy applies --proxy=readonly to both HTTP versions, and applies --co
   const [url = ""] = (await start([member.url], ["--proxy=readonly", "--cors=http://good.test:80"]))
     .clientUrls;
   expect((await fetch(url, { method: "PUT" })).status).toBe(501);
-  expect(await exchange(Number(new URL(url).port), "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")).toBe("");
+  const session = connectHttp2(url);
+  onTestFinished(() => session.destroy());
+  expect(await once(session.request().resume(), "response")).toContainEqual(
+    expect.objectContaining({ "grpc-message": expect.stringContaining("read-only") }),
+  );
   const { headers } = await fetch(url, { headers: { origin: "http://good.test:80" } });
   expect(headers.get("access-control-allow-origin")).toBe("http://good.test:80");
 });

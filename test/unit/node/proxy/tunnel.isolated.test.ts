@@ -83,9 +83,12 @@ test("the proxy closes a refused connection even if its client never does", asyn
   expect(await once(client, "error")).toMatchObject([{ code: expect.stringMatching(/EPIPE|ECONNRESET/) }]);
 });
 
-test("a read-only proxy closes an HTTP/2 connection", async () => {
+test("a read-only proxy fails a gRPC call with the reason", async () => {
   const readonly = await openProxy([await openHttp2Member()], { isReadonly: true });
-  expect(await exchange(readonly.port, PREFACE)).toBe("");
+  const session = connectHttp2(readonly.url);
+  onTestFinished(() => session.destroy());
+  const [headers] = await once(session.request({ ":method": "POST" }).end().resume(), "response");
+  expect(headers).toMatchObject({ "grpc-status": "9", "grpc-message": expect.stringContaining("read-only") });
   expect(readonly.failed).toEqual([]);
 });
 

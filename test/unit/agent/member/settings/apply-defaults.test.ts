@@ -96,6 +96,20 @@ test("a CA without a certificate is rejected, because it would lock the agent ou
 test("a proxy does not lend its certificate to a plain listener", () => {
   const line = "--discovery-fallback=proxy --listen-client-urls=http://0.0.0.0:1,https://0.0.0.0:2";
   expect(() => apply(line)).toThrow("use the cluster without a certificate");
+  expect(() => apply(line)).toThrow("--proxy-lend-cert");
+});
+
+test("--proxy-lend-cert allows that, wherever it stands, and never reaches etcd", () => {
+  const line = "--discovery-fallback=proxy --listen-client-urls=http://0.0.0.0:1,https://0.0.0.0:2";
+  for (const { config, etcd } of [
+    apply(`${line} --proxy-lend-cert`),
+    apply(line, { ETCD_PROXY_LEND_CERT: "true" }),
+    apply(line, { QUORATE_PROXY_LEND_CERT: "true" }),
+    apply(line, {}, "", ["--proxy-lend-cert"]),
+  ]) {
+    expect(config.proxyLendsCert).toBe(true);
+    expect(JSON.stringify(etcd.memberSettings)).not.toMatch(/proxy-lend|ETCD_PROXY_LEND/);
+  }
 });
 
 test("the agent takes only those of etcd's files that fit, and its own flags win", () => {
