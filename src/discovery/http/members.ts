@@ -25,9 +25,15 @@ import {
 import { describeChange, listOverallSteps } from "./edit-steps.ts";
 import { toV2Rejection } from "./error-response.ts";
 import { allowOnly } from "./middleware.ts";
-import { readCreateRequest } from "./new.ts";
+import { checkSpelling, NEW_PARAMETERS, readCreateRequest } from "./new.ts";
 import { admitEdit, respondToEdit } from "./owner-edits.ts";
-import { getAllParameters, getFormParameters, parseParameters, requireDecodedPath } from "./parameters.ts";
+import {
+  getAllParameters,
+  getFormParameters,
+  ParameterError,
+  parseParameters,
+  requireDecodedPath,
+} from "./parameters.ts";
 
 const EXPECTED_URL = "give the member's peer URL, such as url=http://10.0.1.13:2380";
 
@@ -80,6 +86,14 @@ function applyForm(services: HttpServices, c: HttpContext): Promise<MemberChange
 }
 
 function parseUrl(given: URLSearchParams): string {
+  checkSpelling(given);
+  const setting = Object.keys(NEW_PARAMETERS.entries).find((name) => given.has(name));
+  if (setting !== undefined)
+    throw new ParameterError(
+      setting,
+      `${setting} belongs to the whole token, so the edit of one member cannot set it`,
+      "leave it out here, and use `quorate token set` or PUT /TOKEN/members",
+    );
   return parseParameters(EDIT_PARAMETERS, given).url;
 }
 

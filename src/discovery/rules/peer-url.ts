@@ -72,12 +72,17 @@ export function parsePeerUrl(text: string, kind: "peer" | "client" = "peer"): Pe
   return { text, scheme, host: host.host, port, reach: classifyReach(host) };
 }
 
+/** A stored host may have a Kelvin sign in the place of a K. Its token must still open, so that it can be corrected. */
+export function parseStoredUrl(text: string): PeerUrl {
+  return { ...parsePeerUrl(text.replaceAll("\u212a", "K")), text };
+}
+
 /** Cached, because every new member is compared with all existing members. */
 const parsedUrls = new WeakMap<readonly string[], readonly PeerUrl[]>();
 
 /** Returns the parsed URLs of a registered member. The member's own `peerUrls` array is the cache key. */
 export function parseKnownUrls(texts: readonly string[]): readonly PeerUrl[] {
-  const urls = parsedUrls.get(texts) ?? texts.map((text) => parsePeerUrl(text));
+  const urls = parsedUrls.get(texts) ?? texts.map(parseStoredUrl);
   parsedUrls.set(texts, urls);
   return urls;
 }

@@ -110,9 +110,7 @@ function findNameWarnings(cluster: TokenCluster, voters: readonly Voter[]): stri
       warnings.push(`the name ${JSON.stringify(name)} contains white space, which can break scripts`);
   }
   if (cluster.settings.domain !== undefined) {
-    const unnamed = voters.filter(
-      ({ member }) => member.name !== "" && !isHostLabel(member.name.toLowerCase()),
-    );
+    const unnamed = voters.filter(({ member }) => member.name !== "" && !isHostLabel(member.name));
     if (unnamed.length > 0)
       warnings.push(
         unnamed.length === 1

@@ -22,6 +22,15 @@ export function suggestFullName(prefix: string, name: string, known: readonly st
   return `did you mean ${longer.map((each) => prefix + each).join(" or ")}?`;
 }
 
+/** Whether one letter was added, dropped or replaced, or two were swapped. It takes linear time, so clients may choose `a`. */
+export function isOneTypoAway(a: string, b: string): boolean {
+  let at = 0;
+  while (at < a.length && a[at] === b[at]) at++;
+  const isRestEqual = (skipA: number, skipB: number): boolean => a.slice(at + skipA) === b.slice(at + skipB);
+  const isSwapped = a[at] === b[at + 1] && a[at + 1] === b[at] && isRestEqual(2, 2);
+  return a !== b && (isRestEqual(1, 0) || isRestEqual(0, 1) || isRestEqual(1, 1) || isSwapped);
+}
+
 /** Levenshtein distance of two short names. */
 function computeEditDistance(a: string, b: string): number {
   let previous = Array.from({ length: b.length + 1 }, (_value, index) => index);
