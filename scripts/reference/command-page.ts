@@ -31,7 +31,7 @@ export function buildCommonFlagsPage(): string[] {
     "# Common flags",
     "These flags tell a command how to reach a cluster or a discovery service. Each command's page lists the ones that it takes. You only need the `--peer-` flags if the members have their own peer CA.",
     flagTable(COMMON_FLAGS),
-    "You can also set these and a command's other flags with environment variables, such as `QUORATE_SECRET_FILE` for `--secret-file`. The flag takes precedence. Some flags that come from etcd or etcdctl use those programs' variables, such as `ETCD_NAME` or `ETCDCTL_ENDPOINTS`.",
+    "You can also set these and a command's other flags with environment variables, such as `QUORATE_SECRET_FILE` for `--secret-file`. The flag takes precedence, and an empty variable is ignored, except for `--data-dir`, `--new-key`, `--client-crl-file` and `--listen-dns` of `quorate serve`. Some flags that come from etcd or etcdctl use those programs' variables, such as `ETCD_NAME` or `ETCDCTL_ENDPOINTS`.",
   ];
 }
 

@@ -56,7 +56,7 @@ export function destinationFlag(help: string): Flag<string> {
 export function sourceFlag(help: string): Flag<string> {
   const flag = destinationFlag(`${help}; defaults to QUORATE_BACKUP_TO`);
   const parse = (given: string): string => (given === NO_BACKUPS ? "" : flag.parse(given));
-  return withoutVariable({ ...flag, parse, fallbackVariable: "QUORATE_BACKUP_TO" });
+  return withoutVariable({ ...flag, parse, acceptsEmpty: true, fallbackVariable: "QUORATE_BACKUP_TO" });
 }
 
 /** A duration, or "off", which gives 0. */

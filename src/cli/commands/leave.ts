@@ -56,9 +56,7 @@ export const leave = defineCommand({
     "# In a termination hook on the machine itself\nquorate leave --timeout 10m",
     "# On a machine that will be shut down in two minutes regardless\nquorate leave --timeout 80s || quorate leave --force --timeout 25s",
   ],
-  async run(values, _args, { given }) {
-    // An empty --name may come from an unset variable in a script, so it must not default to this machine's member.
-    if (given.has("name") && values.name === "") throw new UsageError("--name is empty");
+  async run(values) {
     let awaited = "the agents";
     const signal = createDeadline(values.timeout, () => awaited);
     // The agent exits once its member has left, and the command may be repeated after that.

@@ -34,6 +34,7 @@ const FLAGS = {
     follow: FOLLOW_FLAG,
     member: list("create a permanent DNS token, for --discovery-srv; repeat for every member", {
       placeholder: "NAME=URL",
+      acceptsEmpty: false,
     }),
     "idempotency-key-file": text(
       "file with an idempotency key, a secret that makes repeated runs print the same URL",

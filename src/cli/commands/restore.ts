@@ -58,9 +58,11 @@ export const restore = defineCommand({
       ),
     },
     "Only some keys": {
-      prefix: withoutVariable(
-        text("only bring back the keys that begin with this, and stop no member", "", "PREFIX"),
-      ),
+      prefix: withoutVariable({
+        ...text("only bring back the keys that begin with this, and stop no member", "", "PREFIX"),
+        isVerbatim: true,
+        acceptsEmpty: true,
+      }),
       overwrite: withoutVariable(boolean("with --prefix, also reset the keys that have another value now")),
     },
     ...RECOVERY_FLAGS,

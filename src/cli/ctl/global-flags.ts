@@ -70,7 +70,7 @@ export const GLOBAL_FLAGS = {
   "insecure-skip-tls-verify": boolean("do not verify the members' certificates (for testing only)"),
   user: withAlias("u", withFormerName("username", USER)),
   password: text("password for --user", "", "PASSWORD"),
-  "auth-jwt-token": text("auth token to send instead of logging in with --user"),
+  "auth-jwt-token": { ...text("auth token to send instead of logging in with --user"), isVerbatim: true },
   debug: boolean("no effect; accepted for compatibility with etcdctl"),
   "no-sync": boolean("no effect; accepted for compatibility with etcdctl 2"),
 };

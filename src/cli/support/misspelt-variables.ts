@@ -45,7 +45,7 @@ export function checkSpelling(
   for (const name of unknown) {
     // Nothing is lost if the unit has already given the right variable the same value.
     const candidates = unset.filter((variable) => environment[variable] !== environment[name]);
-    const question = suggestFullName("", name, candidates);
+    const question = suggestFullName("", name.toUpperCase(), candidates);
     if (question !== undefined)
       throw new UsageError(`unknown variable ${name}`, { advice: `${question} Rename it, or remove it` });
   }

@@ -4,6 +4,7 @@ import type { NewToken } from "#discovery-api/client/client-types.ts";
 import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { UsageError } from "#lib/errors.ts";
+import { decodeText } from "#lib/files/decode-text.ts";
 import {
   boolean,
   duration,
@@ -11,6 +12,7 @@ import {
   integer,
   type MergedGroups,
   text,
+  withEmptyAccepted,
   withoutVariable,
 } from "#lib/flags/flags.ts";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
@@ -31,17 +33,17 @@ export const SERVICE_FLAGS = {
 };
 
 export const SETTING_FLAGS = {
-  label: text("label that helps the operator find the token, such as team-a", "", "LABEL"),
+  label: withEmptyAccepted(text("label that helps the operator find the token, such as team-a", "", "LABEL")),
   domain: text("domain for the cluster's SRV records; needs --dns-allow-domain on the service", "", "DOMAIN"),
-  "srv-name": text("name that members and clients pass as --discovery-srv-name", "", "NAME"),
+  "srv-name": withEmptyAccepted(
+    text("name that members and clients pass as --discovery-srv-name", "", "NAME"),
+  ),
   "client-port": integer("port in the client SRV records; 0 follows the members", 0, 0, 65_535),
 };
 
 /** A signed token has no such setting, because its cluster reports its client URLs. */
-export const CLIENT_SCHEME_FLAG = text(
-  "http or https, for the client SRV records; by default they follow the members",
-  "",
-  "SCHEME",
+export const CLIENT_SCHEME_FLAG = withEmptyAccepted(
+  text("http or https, for the client SRV records; by default they follow the members", "", "SCHEME"),
 );
 
 /** It has no variable, because QUORATE_FOLLOW is a setting of the service. */
@@ -103,7 +105,7 @@ export function createServiceClient(
 /** Reads `--access-key-file`, if it is set. @throws UsageError, or EnvironmentError key_unreadable. */
 export function readAccessKey(file = ""): string | undefined {
   if (file === "") return undefined;
-  const content = String(readPkiFile("key", file))
+  const content = decodeText(file, readPkiFile("key", file))
     .replaceAll(/(?<!\S)#.*/g, "")
     .trim();
   const [, key] = /^(?:\S+[ \t]+)?([!-~]+)$/.exec(content) ?? [];

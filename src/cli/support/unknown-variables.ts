@@ -33,7 +33,10 @@ export function findUnknownVariables(
 ): readonly string[] {
   const known = listKnownVariables(tables, prefix);
   return Object.entries(environment)
-    .filter(([name, value = ""]) => name.startsWith(prefix) && value !== "" && !isServiceLink(name, value))
+    .filter(
+      ([name, value = ""]) =>
+        name.toUpperCase().startsWith(prefix) && value !== "" && !isServiceLink(name, value),
+    )
     .map(([name]) => name)
     .filter((name) => !known.has(name) && !SECRET_VARIABLES.has(name));
 }
@@ -52,7 +55,7 @@ export function describeUnknownVariable(
 ): string {
   return formatProblem({
     problem: `ignoring unknown variable ${name}`,
-    advice: suggestName("", name, [...listKnownVariables(tables, prefix), ...SECRET_VARIABLES]),
+    advice: suggestName("", name.toUpperCase(), [...listKnownVariables(tables, prefix), ...SECRET_VARIABLES]),
   });
 }
 

@@ -1,7 +1,9 @@
 /** A file of named keys, with `NAME KEY` on each line. Errors never quote a line, because any word could be a key. */
+
 import { hash, timingSafeEqual } from "node:crypto";
 import type { Logger } from "pino";
 import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
+import { decodeText } from "#lib/files/decode-text.ts";
 import { loadKeysWithReload } from "#net/pki/reload-keys.ts";
 import { isLabel, LABEL_SYNTAX } from "../rules/check-settings.ts";
 import { isGuessable } from "../rules/guessable-key.ts";
@@ -44,7 +46,7 @@ export class KeyFile implements KeySet {
   constructor(path: string, logger: Logger) {
     this.#read = loadKeysWithReload(
       path,
-      (content, onInvalid) => parseKeys(path, String(content), onInvalid),
+      (content, onInvalid) => parseKeys(path, decodeText(path, content), onInvalid),
       logger,
     );
   }

@@ -2,6 +2,7 @@
 
 import { EAB_KEY_VARIABLE } from "#discovery-api/signed/secret-flags.ts";
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
+import { decodeText } from "#lib/files/decode-text.ts";
 import { type FlagValues, text } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { readPkiFile } from "#net/pki/reloading.ts";
@@ -38,7 +39,7 @@ export function parseAccountBinding(
   if ((file === "") === (variable === ""))
     throw new UsageError(`--acme-eab-kid needs either ${HMAC_KEY_SOURCES}`);
   const readHmacKey = (): string => {
-    const key = (variable || String(readPkiFile("key", file))).trim();
+    const key = (variable || decodeText(file, readPkiFile("key", file))).trim();
     if (/^[\w+/-]+={0,2}$/.test(key)) return key;
     throw new EnvironmentError("key_unusable", `${file || EAB_KEY_VARIABLE} does not hold an HMAC key`, {
       advice: "expected only the base64url text that the CA gave you",

@@ -15,6 +15,7 @@ import {
   QUORATE_PREFIX,
   text,
   toVariableName,
+  withEmptyVariableRejected,
 } from "#lib/flags/flags.ts";
 import { checkNoArguments, type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { parseHostPort } from "#lib/flags/parse-host-port.ts";
@@ -129,17 +130,17 @@ export const SERVE_FLAGS = {
       "require client certificates signed by --trusted-ca-file; etcd's v2 --discovery cannot send one",
     ),
     "trusted-ca-file": text("CA bundle to verify client certificates with (PEM)", "", "FILE"),
-    "client-crl-file": text(
-      "revocation list for client certificates (DER or PEM); reloaded when it changes",
-      "",
-      "FILE",
+    "client-crl-file": withEmptyVariableRejected(
+      text("revocation list for client certificates (DER or PEM); reloaded when it changes", "", "FILE"),
     ),
   },
   Access: {
-    "new-key": text(
-      "keys that may create tokens, one NAME KEY per line; reloaded when it changes. Without this flag, anybody may create tokens",
-      "",
-      "FILE",
+    "new-key": withEmptyVariableRejected(
+      text(
+        "keys that may create tokens, one NAME KEY per line; reloaded when it changes. Without this flag, anybody may create tokens",
+        "",
+        "FILE",
+      ),
     ),
     "admin-key": text(
       "keys for the console at /admin and `quorate token`, in the format of --new-key",
@@ -152,7 +153,7 @@ export const SERVE_FLAGS = {
     ),
   },
   Registry: {
-    "data-dir": text("directory for the registry", "./quorate-data", "DIR"),
+    "data-dir": withEmptyVariableRejected(text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "storage-limit": integer(
       "maximum size of the registry in MiB; 0 means half of the free disk space or of etcd's quota, up to 4096",
@@ -409,7 +410,6 @@ function checkFlags(
     throw new UsageError("--follow needs either networks or off", {
       advice: "write it as in --follow private,198.51.100.0/24, or as --follow off",
     });
-  if (options.dataDir === "") throw new UsageError("--data-dir must not be empty");
   const https = options.listenHttp.find(({ scheme }) => scheme === "https");
   if (usesAcme && !options.listenHttp.some(isExposed)) {
     throw new UsageError("--public needs port 80 to obtain a certificate", {

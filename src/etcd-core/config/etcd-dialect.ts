@@ -20,7 +20,7 @@ import { MSG } from "#lib/log/log-messages.ts";
 
 export const ETCD_PREFIX = "ETCD_";
 
-const ETCD_DIALECT: Dialect = {
+export const ETCD_DIALECT: Dialect = {
   variablePrefix: ETCD_PREFIX,
   flagPattern: /^-./s,
   isSequential: true,

@@ -11,7 +11,7 @@ import { goList } from "#lib/flags/go-values.ts";
 import { type GivenFlags, resolveFlagValues } from "#lib/flags/parse.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
 import type { LogNote } from "./etcd-dialect.ts";
-import { loadYaml } from "./load-yaml.ts";
+import { parseFirstDocument } from "./load-yaml.ts";
 import { NODE_FLAGS } from "./node-flags.ts";
 
 export interface FileSettings {
@@ -148,7 +148,7 @@ const ALIASES_MAX = 100;
 
 function parseYaml(content: string): ReadonlyMap<string, unknown> {
   // etcd's library reads YAML 1.1: `yes` and `on` are booleans. Big integers stay exact until they are checked.
-  const document = loadYaml().parseDocument(content, {
+  const document = parseFirstDocument(content, {
     version: "1.1",
     uniqueKeys: false,
     intAsBigInt: true,

@@ -7,7 +7,8 @@ import { readFileSync } from "node:fs";
 import type { Logger } from "pino";
 import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { ETCD_RELEASES, ETCD_VERSION } from "#etcd-api/proto/etcd-version.ts";
-import { getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { decodeText } from "#lib/files/decode-text.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
@@ -123,8 +124,10 @@ export function readNodeConfig(
 /** @throws RefusedError config_file */
 export function readConfigFile(file: string): string {
   try {
-    return readFileSync(file, "utf8");
+    return decodeText(file, readFileSync(file));
   } catch (error) {
+    if (error instanceof EnvironmentError)
+      throw new RefusedError("config_file", error.problem, { advice: error.advice, cause: error });
     const why = getErrorCode(error) === "ENOENT" ? "no such file or directory" : getErrorMessage(error);
     throw new RefusedError("config_file", `open ${file}: ${why}`, { cause: error });
   }

@@ -50,6 +50,12 @@ export interface Flag<T> {
   readonly isHidden?: boolean;
   /** Makes an empty environment variable override the default. */
   readonly acceptsEmptyVariable?: boolean;
+  /** Makes an empty variable an error, for a flag whose default would remove a protection or hide the data. */
+  readonly rejectsEmptyVariable?: boolean;
+  /** Set if an empty value on the command line has a meaning. By default, only a list may be empty there. */
+  readonly acceptsEmpty?: boolean;
+  /** Lets the value have outer white space and ` #`. It is the default for passwords and commands. */
+  readonly isVerbatim?: boolean;
 }
 
 /** Flags by name, without dashes. */
@@ -116,6 +122,14 @@ export function withoutVariable<T>(flag: Flag<T>): Flag<T> {
   return { ...flag, hasNoVariable: true };
 }
 
+export function withEmptyAccepted<T>(flag: Flag<T>): Flag<T> {
+  return { ...flag, acceptsEmpty: true };
+}
+
+export function withEmptyVariableRejected<T>(flag: Flag<T>): Flag<T> {
+  return { ...flag, rejectsEmptyVariable: true };
+}
+
 export function withShort<T>(short: string, flag: Flag<T>): Flag<T> {
   return { ...flag, short };
 }
@@ -141,12 +155,14 @@ export function list<T = string>(
     fallback?: readonly string[];
     placeholder?: string;
     each?: (value: string) => T;
+    acceptsEmpty?: boolean;
     acceptsEmptyVariable?: boolean;
   } = {},
 ): Flag<readonly T[]> {
   const {
     each = (value: string) => value as T,
     placeholder = "LIST",
+    acceptsEmpty = true,
     acceptsEmptyVariable = false,
   } = options;
   const parse = (given: string): T[] =>
@@ -156,7 +172,16 @@ export function list<T = string>(
       .filter((value) => value !== "")
       .map(each);
   const shown = (options.fallback ?? []).join(",");
-  return { type: "[]string", help, fallback: parse(shown), shown, placeholder, parse, acceptsEmptyVariable };
+  return {
+    type: "[]string",
+    help,
+    fallback: parse(shown),
+    shown,
+    placeholder,
+    parse,
+    acceptsEmpty,
+    acceptsEmptyVariable,
+  };
 }
 
 /** A switch. After `=`, it accepts the spellings of Go's `strconv.ParseBool`. */

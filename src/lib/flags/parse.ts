@@ -10,6 +10,7 @@ import { must, unreachable } from "../assert.ts";
 import { getErrorMessage, UsageError } from "../errors.ts";
 import { hasJoinSecret, hideRcloneOptions } from "../hide-secrets.ts";
 import { quoteForShell } from "../quote-for-shell.ts";
+import { parseText } from "./check-text.ts";
 import {
   type Flag,
   type FlagGroups,
@@ -39,6 +40,8 @@ export interface Dialect {
   readonly isSequential?: boolean;
   /** Reads `-iw json` as one-letter flags, unless the letters are the full name of a flag. */
   readonly hasShortFlags?: boolean;
+  /** Rejects an empty value, which usually comes from an unset variable in a script, unless the flag accepts it. */
+  readonly rejectsEmpty?: boolean;
   /** Builds the error to throw, in the wording of the program that the dialect imitates. */
   readonly error: (problem: FlagProblem) => Error;
 }
@@ -178,16 +181,22 @@ function parseValue(
         advice: "put the join URL in QUORATE_JOIN_URL instead",
       },
     );
+  let value: unknown;
   try {
-    return flag.parse(text);
+    value = parseText(flag, text);
   } catch (cause) {
     throw dialect.error({ type: "badValue", name, flag, text: hideRcloneOptions(text), variable, cause });
   }
+  if (text === "" && dialect.rejectsEmpty && !flag.acceptsEmpty)
+    throw new UsageError(`${variable ?? `--${name}`} must not be empty`, {
+      advice: "give it a value, or remove it",
+    });
+  return value;
 }
 
 /**
- * Adds the variables of the flags that are not in `given`. An empty variable is ignored, because `X=${Y}` in a unit
- * file leaves X empty when Y is unset.
+ * Adds the variables of the flags that are not in `given`. An empty variable is ignored unless its flag says
+ * otherwise, because templates leave unused settings empty.
  * @throws The dialect's error.
  */
 export function withVariables(
@@ -204,7 +213,8 @@ export function withVariables(
     const variable = variables.find((each) => environment[each]) ?? variables[0];
     if (variable === undefined) continue;
     const text = environment[variable];
-    if (given.has(name) || text === undefined || (text === "" && !flag.acceptsEmptyVariable)) continue;
+    if (given.has(name) || text === undefined) continue;
+    if (text === "" && !flag.acceptsEmptyVariable && !flag.rejectsEmptyVariable) continue;
     // Kubernetes sets QUORATE_PORT=tcp://ADDRESS:PORT in every pod next to a Service named "quorate".
     if (variable.endsWith("_PORT") && /^(?:tcp|udp|sctp):\/\//.test(text)) continue;
     all.set(name, parseValue(flags, name, text, dialect, variable));
@@ -226,6 +236,7 @@ export function resolveFlagValues<F extends FlagTable>(flags: F, given: GivenFla
 export const QUORATE_DIALECT: Dialect = {
   variablePrefix: QUORATE_PREFIX,
   flagPattern: /^--?[A-Za-z0-9]/,
+  rejectsEmpty: true,
   error: toUsageError,
 };
 

@@ -3,13 +3,13 @@
  * redirects, proxies and errors with advice. undici is large, so import this file only where such a request is made.
  */
 
-import { readFileSync } from "node:fs";
 import type { OutgoingHttpHeaders } from "node:http";
 import { callbackify } from "node:util";
 import { Agent, type Dispatcher, interceptors } from "undici";
 import { readBody } from "#lib/bytes/body-buffer.ts";
-import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
+import { getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
+import { readPemFile } from "../pki/pem-file.ts";
 import type { TlsFiles } from "../pki/tls.ts";
 import { chooseTrust } from "../pki/trust.ts";
 import { chooseProxy, type Environment } from "./choose-proxy.ts";
@@ -70,10 +70,10 @@ export class HttpClient {
     { caFile, certFile, keyFile }: TlsFiles,
     { proxy, environment, serverName }: RouteOptions = {},
   ): HttpClient {
-    const ca = readPem(caFile);
+    const ca = readPemFile(caFile);
     const tls = {
-      cert: readPem(certFile),
-      key: readPem(keyFile),
+      cert: readPemFile(certFile),
+      key: readPemFile(keyFile),
       ...(serverName !== undefined && { servername: serverName }),
     };
     return new HttpClient({
@@ -216,13 +216,4 @@ function normalizeHeaders(headers: OutgoingHttpHeaders): Record<string, string> 
   return Object.fromEntries(
     Object.entries(headers).map(([name, value]) => [name.toLowerCase(), String(value)]),
   );
-}
-
-function readPem(file: string): Buffer | undefined {
-  try {
-    return file === "" ? undefined : readFileSync(file);
-  } catch (error) {
-    const reason = getErrorMessage(error);
-    throw new EnvironmentError("file_unreadable", `cannot read ${file}: ${reason}`, { cause: error });
-  }
 }

@@ -1,7 +1,9 @@
 /** Parses PEM certificates and keys, and checks that they match. */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import type { Logger } from "pino";
 import { getErrorMessage } from "#lib/errors.ts";
+import { checkPem } from "./pem-file.ts";
 import { readCertificateFile, unusableFileError } from "./reloading.ts";
 
 /** The contents of the two files, in PEM. */
@@ -30,6 +32,7 @@ export function checkKeyPair({ certFile, keyFile }: KeyPairFiles, pair: KeyPair,
 
 /** Parses the first certificate of a PEM file. @throws EnvironmentError if it has no certificate. */
 export function parsePemCertificate(path: string, pem: Buffer): X509Certificate {
+  checkPem(path, pem, "a PEM certificate");
   try {
     return new X509Certificate(pem);
   } catch (error) {
@@ -62,6 +65,7 @@ export function findMissingIssuer(certificates: readonly X509Certificate[]): str
 
 /** Parses a PEM private key. @throws EnvironmentError if the file has no key, or the key needs a passphrase. */
 export function parsePemPrivateKey(path: string, pem: Buffer): ReturnType<typeof createPrivateKey> {
+  checkPem(path, pem, "a PEM private key without a passphrase");
   try {
     return createPrivateKey(pem);
   } catch (error) {

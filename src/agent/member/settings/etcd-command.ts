@@ -8,7 +8,7 @@ import { containsSecret } from "#discovery-api/signed/secret-checksum.ts";
 import { JOIN_URL_VARIABLE, SECRET_VARIABLES } from "#discovery-api/signed/secret-flags.ts";
 import { AGENT_FLAG_NAMES } from "#etcd-core/config/agent-only.ts";
 import { ETCD_PREFIX } from "#etcd-core/config/etcd-dialect.ts";
-import { loadYaml } from "#etcd-core/config/load-yaml.ts";
+import { loadYaml, parseFirstDocument } from "#etcd-core/config/load-yaml.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { FILE_KEYS } from "#etcd-core/config/node-file.ts";
 import { NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
@@ -381,8 +381,8 @@ function splitArguments(argv: readonly string[]): readonly Argument[] {
 }
 
 function parseFile(path: string, text: string): EtcdFile {
-  const { isMap, parseDocument } = loadYaml();
-  const document = parseDocument(text, YAML);
+  const { isMap } = loadYaml();
+  const document = parseFirstDocument(text, YAML);
   const problem =
     document.errors[0]?.message.split("\n")[0] ?? (isMap(document.contents) ? "" : "expected KEY: VALUE");
   if (problem !== "") throw new UsageError(`cannot read etcd's configuration file ${path}: ${problem}`);

@@ -149,7 +149,6 @@ const main = defineCommand({
   wrapsProgram: true,
   async run(values, _args, { given, typed, afterDashes: flags = [] }) {
     const { dataDir, exec, json, rm } = values;
-    if (dataDir === "") throw new UsageError("--data-dir must not be empty");
     if (given.has("exec") && exec.trim() === "") throw new UsageError("--exec needs a command");
     if (exec !== "" && json) throw new UsageError("--exec and --json cannot be used together");
     const isNamed = given.has("data-dir");

@@ -15,7 +15,7 @@ export const userAdd = command({
   usage: "add <user name or user:password> [options]",
   flags: {
     interactive: INTERACTIVE,
-    "new-user-password": text("password for the new user"),
+    "new-user-password": text("password for the new user", "", "PASSWORD"),
     "no-password": boolean("create a user that can log in only with a certificate"),
   },
   async run(session, args, { interactive, newUserPassword, noPassword }) {

@@ -38,7 +38,8 @@ export function readLaunch(path: string, unitFolders: readonly string[] = UNIT_F
     if (!unit.isComplete) throw notUnderstoodError("there is no such file or installed unit");
     return readUnitLaunch(unit, localFiles);
   }
-  if (text.includes("\0")) throw notUnderstoodError("it is a binary file");
+  if (text.includes("\0"))
+    throw notUnderstoodError("it is a binary file, or text in UTF-16 instead of UTF-8");
   if (text.startsWith("#!")) throw notUnderstoodError("it is a script, and doctor does not run scripts");
   checkFormatIsSupported(text);
   if (/^(?:\[Service\]|\[Unit\]|ExecStart=|Environment=)/m.test(text) || UNIT_PATH.test(path))

@@ -3,7 +3,6 @@
  * `client/v3/client.go`, `client/v3/credentials/credentials.go`, `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 
-import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { KEEPALIVE_MS_MIN } from "#etcd-api/client/grpc-channel.ts";
 import { type GrpcCallOptions, GrpcClient, type GrpcClientOptions } from "#etcd-api/client/grpc-client.ts";
@@ -14,8 +13,9 @@ import { Event_EventType, type KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
 import { KV, Watch } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { parseGrpcTarget } from "#net/client/dial-target.ts";
+import { readPemFile } from "#net/pki/pem-file.ts";
 import { chooseTrust } from "#net/pki/trust.ts";
 import type { DiscoveryV3Config } from "./config.ts";
 
@@ -198,9 +198,9 @@ function toRegistryPair({ key, value, createRevision }: KeyValue): RegistryPair 
 }
 
 function readTls(config: DiscoveryV3Config): GrpcClientOptions["tls"] {
-  const ca = readPem(config.caFile);
-  const key = readPem(config.keyFile);
-  const cert = readPem(config.certFile);
+  const ca = readPemFile(config.caFile, "--discovery-cacert");
+  const key = readPemFile(config.keyFile, "--discovery-key");
+  const cert = readPemFile(config.certFile, "--discovery-cert");
   const secureContext = createSecureContext({ ...chooseTrust(ca), key, cert });
   return {
     options: ({ socketPath }) => ({
@@ -209,13 +209,4 @@ function readTls(config: DiscoveryV3Config): GrpcClientOptions["tls"] {
       servername: config.serverName || (socketPath === undefined ? undefined : "localhost"),
     }),
   };
-}
-
-function readPem(file: string): Buffer | undefined {
-  try {
-    return file === "" ? undefined : readFileSync(file);
-  } catch (error) {
-    const message = `cannot read ${file}: ${getErrorMessage(error)} (--discovery-cert, -key, -cacert)`;
-    throw new EnvironmentError("file_unreadable", message, { cause: error });
-  }
 }

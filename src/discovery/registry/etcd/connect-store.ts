@@ -10,6 +10,7 @@ import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
 import { type Keyspace, prefixSpan, type TxnOperation } from "#etcd-api/client/keyspace.ts";
 import { resolveClientUrls } from "#etcd-api/client/resolve-client-urls.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
+import { decodeText } from "#lib/files/decode-text.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { openClientTls, restrictToDomain } from "#net/pki/client-tls.ts";
 import { StoreError } from "../store.ts";
@@ -95,8 +96,9 @@ async function lookUpEndpoints(domain: string, needsTls: boolean): Promise<reado
 }
 
 function readPassword(file: string): string {
+  let content: Buffer;
   try {
-    return readFileSync(file, "utf8").replace(/\r?\n$/, "");
+    content = readFileSync(file);
   } catch (cause) {
     throw new EnvironmentError(
       "file_unreadable",
@@ -104,6 +106,7 @@ function readPassword(file: string): string {
       { cause },
     );
   }
+  return decodeText(file, content).replace(/\r?\n$/, "");
 }
 
 /**

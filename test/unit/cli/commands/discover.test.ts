@@ -60,8 +60,8 @@ describe("discover reports bad usage", () => {
   const good = { discovery: "http://d/t", name: "a", "peer-urls": "http://a:2380" };
 
   test.each([
-    [{ discovery: "" }, "--discovery is missing"],
-    [{ name: "" }, "--name is missing"],
+    [{ discovery: "" }, "--discovery must not be empty"],
+    [{ name: "" }, "--name must not be empty"],
     [{ "peer-urls": "" }, "--peer-urls is missing"],
     [{ discovery: "http://d" }, "it has no token after the host"],
     [{ discovery: "http://d/new" }, "it creates a new token on each request"],

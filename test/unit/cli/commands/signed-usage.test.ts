@@ -33,7 +33,7 @@ test.for([
   ["leave --name a", 2, "the join URL is missing"],
   ["leave --join-url JOIN_URL", 2, "--name is missing"],
   ["leave --join-url OPEN_URL --name a", 2, "quorate adopt"],
-  ["leave --join-url JOIN_URL --name=", 2, "--name is empty"],
+  ["leave --join-url JOIN_URL --name=", 2, "--name must not be empty"],
   ["credentials --join-url JOIN_URL", 2, "--dir is missing"],
   ["credentials --join-url OPEN_URL --dir app", 2, "quorate pki"],
   ["backup list snapshot.db", 2, 'unexpected argument "snapshot.db"'],

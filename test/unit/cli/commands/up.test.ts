@@ -75,8 +75,9 @@ test.for<[string, object]>([
 });
 
 test.for([
-  ["--exec=", "--exec needs a command"],
-  ["--exec --", "--exec needs a command"],
+  ["--exec=", "--exec must not be empty"],
+  ["--exec --", "--exec must not be empty"],
+  ["--exec=\t", "--exec needs a command"],
   ["--exec=true --json", "--exec and --json cannot be used together"],
   ["--data-dir=", "--data-dir must not be empty"],
   ["--signed --dns", "--signed and --dns cannot be used together"],

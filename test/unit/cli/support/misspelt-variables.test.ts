@@ -52,7 +52,7 @@ test.for<[string, Environment, string[]]>([
 
 test("neither the unit's own value nor an empty variable hides a misspelt variable", () => {
   expect(() => check({ ...UNIT_VARIABLES, QUORATE_DATA: "/srv/quorate" })).toThrow("QUORATE_DATA_DIR?");
-  expect(() => check({ QUORATE_DATA_DIR: "", QUORATE_DATA: "/srv/quorate" })).toThrow("QUORATE_DATA_DIR?");
+  expect(() => check({ QUORATE_DNS_ZONE: "", QUORATE_DNS_ZONES: "a.test" })).toThrow("QUORATE_DNS_ZONE?");
 });
 
 test("the variables of a Kubernetes Service are accepted, even if it is named after the first words of a flag", () => {

@@ -1,0 +1,45 @@
+/**
+ * Rejects the text that gets into a setting by accident: a Windows line ending, a comment that systemd has kept, or
+ * nothing at all from an unset variable. Pure.
+ *
+ * We do not repair such a value. The folder "data\r" may already hold the data, and "data" would then be an empty one.
+ */
+import type { Flag } from "./flags.ts";
+
+/** Any character may be part of these. A join URL has its own parser, whose errors never quote it. */
+const VERBATIM = /PASSWORD|COMMAND|JSON|JOIN_URL/;
+
+/** A `#` without a space before it is an ordinary character, as in a shell. */
+const COMMENT = /\s#.*/s;
+
+export function isVerbatim(flag: Flag<unknown>): boolean {
+  return flag.isVerbatim ?? VERBATIM.test(flag.placeholder);
+}
+
+/**
+ * Parses a flag's text.
+ * @throws Error if the flag rejects the text, or would take outer white space or a comment for part of its value.
+ */
+export function parseText(flag: Flag<unknown>, text: string): unknown {
+  const clean = text.replace(COMMENT, "").trim();
+  if (clean === text || isVerbatim(flag)) return flag.parse(text);
+  const hasComment = COMMENT.test(text);
+  // White space is never part of a URL, and a Kubernetes Secret often ends with a line break.
+  const value = flag.parse(/^(?:NAME=)?URL$/.test(flag.placeholder) && !hasComment ? clean : text);
+  if (isParsedAs(flag, clean, value)) return value;
+  const problem = hasComment
+    ? "the comment would be part of the value; put it on a line of its own"
+    : /\r$/.test(text)
+      ? "it ends with a carriage return; save the file that sets it with Unix line endings"
+      : "it begins or ends with white space; remove that";
+  const rename = flag.placeholder.includes("DIR") ? ", and rename the directory if it exists" : "";
+  throw new Error(problem + rename);
+}
+
+function isParsedAs(flag: Flag<unknown>, text: string, value: unknown): boolean {
+  try {
+    return JSON.stringify(flag.parse(text)) === JSON.stringify(value);
+  } catch {
+    return false;
+  }
+}
