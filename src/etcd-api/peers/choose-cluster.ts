@@ -28,11 +28,16 @@ export interface TokenPeers {
   readonly voters?: number | undefined;
 }
 
+/** The names of a cluster's members, by peer URL or address. A member that has not published its name is missing. */
+export type MemberNames = ReadonlyMap<string, string>;
+
 export interface Survey {
   /** The ID that the proxy remembers. There is none before it has chosen, or in the file of etcd's proxy. */
   readonly clusterId?: bigint | undefined;
   /** How many voters that cluster had when the proxy last saw it. */
   readonly voters?: number | undefined;
+  /** The names that its members had then. The file of etcd's proxy has none. */
+  readonly names?: MemberNames | undefined;
   /** At the first start, the ID of the cluster if the proxy's token or list names its founders. */
   readonly foundersId?: bigint | undefined;
   /** Whether the proxy has yet to see its cluster. An ID then comes from its token, which alone can tell a restore from a stranger. */
@@ -74,10 +79,33 @@ export function chooseCluster(survey: Survey): Choice {
   if (isReported) return decide(view, `no member of ${own} answers`);
   if (view !== undefined && hasStartedOver(view, voters))
     return decide(undefined, `a member of ${own} runs without the others, and may have lost its data`);
-  const restored = survey.isFirstStart
-    ? undefined
-    : (findRestored(saved, toAddress) ?? findRestored(listed, toAddress));
-  return decide(view ?? restored, `no member of ${own} answers`);
+  if (view !== undefined || survey.isFirstStart) return decide(view, `no member of ${own} answers`);
+  const successor = findSuccessor(saved, toAddress) ?? findSuccessor(listed, toAddress);
+  if (successor === undefined) return decide(undefined, `no member of ${own} answers`);
+  const byAddress = (names: MemberNames): MemberNames =>
+    new Map([...names].map(([url, name]) => [toAddress(url), name]));
+  const isRestored = keepsNames(byAddress(survey.names ?? new Map()), byAddress(listNames(successor)));
+  return decide(
+    isRestored ? successor : undefined,
+    `no member of ${own} answers, and the members at its addresses have other names`,
+  );
+}
+
+/**
+ * Whether a cluster with a new ID can be a restore of the one before: no address has a member with another name. The
+ * caller must see enough members with names, because a restored member only publishes its name once it runs.
+ */
+export function keepsNames(before: MemberNames, after: MemberNames): boolean {
+  return [...after].every(([address, name]) => (before.get(address) ?? name) === name);
+}
+
+export function listNames({
+  members,
+}: {
+  readonly members: readonly Pick<Member, "name" | "peerUrls">[];
+}): MemberNames {
+  const named = members.filter(({ name }) => name !== "");
+  return new Map(named.flatMap(({ name, peerUrls }) => peerUrls.map((url) => [url, name] as const)));
 }
 
 /**
@@ -158,15 +186,16 @@ function findMajority(peers: readonly PeerAnswer[], toAddress: ToAddress): Clust
 }
 
 /**
- * Returns the cluster that all these peers report, if its members are exactly these peers. That is what a restore from a
- * snapshot looks like. A single peer is not enough, because a reinstalled member would look the same.
+ * Returns the cluster that all these peers report, if its members are exactly these peers, and have published their names. That
+ * is what a restore from a snapshot looks like. A single peer is not enough, because a reinstalled member would look the same.
  */
-function findRestored(peers: readonly PeerAnswer[], toAddress: ToAddress): Cluster | undefined {
+function findSuccessor(peers: readonly PeerAnswer[], toAddress: ToAddress): Cluster | undefined {
   const toSet = (urls: readonly string[]): string => [...new Set(urls.map(toAddress))].toSorted().join();
   const expected = toSet(peers.map(({ url }) => url));
   const running = peers.filter(isRunning);
   const first = running[0]?.cluster;
   if (first === undefined || listVoters(first).length < 2) return undefined;
+  if (first.members.some(({ name }) => name === "")) return undefined;
   const isUnanimous =
     toSet(running.map(({ url }) => url)) === expected &&
     running.every(

@@ -1,22 +1,33 @@
 /**
  * Checks the client URLs that members advertise. The default is `http://localhost:2379`, which on a proxy's machine is
- * usually the proxy itself.
+ * the proxy itself, or another etcd.
  */
 
+import { networkInterfaces } from "node:os";
 import type { Member } from "#etcd-api/peers/member.ts";
 import type { HostPort } from "#lib/host-port.ts";
+import { withoutZone } from "#lib/ipv6-zone.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
+import { resolveHost } from "./peers.ts";
 
 const WILDCARDS = new Set(["0.0.0.0", "::"]);
 const LOCALHOST = new Set(["localhost", "127.0.0.1", "::1", ...WILDCARDS]);
 
+function isLocalHost(host: string): boolean {
+  return LOCALHOST.has(host.toLowerCase()) || /^127(?:\.\d+){3}$/.test(host);
+}
+
+function getHost(url: string): string {
+  return parseDialTarget(url)?.host ?? "";
+}
+
+/** Whether a URL leads to the machine of whoever uses it. */
 function isLocal(url: string): boolean {
-  const host = parseDialTarget(url)?.host ?? "";
-  return LOCALHOST.has(host) || /^127(?:\.\d+){3}$/.test(host);
+  return parseDialTarget(url)?.socketPath !== undefined || isLocalHost(getHost(url));
 }
 
 /** Whether a request to this URL would come back to one of the proxy's listeners. Names are not resolved. */
-export function isOwnUrl(url: string, listeners: readonly HostPort[]): boolean {
+function isOwnUrl(url: string, listeners: readonly HostPort[]): boolean {
   const target = parseDialTarget(url);
   if (target === undefined || target.socketPath !== undefined) return false;
   const normalize = (host: string): string => (LOCALHOST.has(host) ? "localhost" : host);
@@ -25,10 +36,31 @@ export function isOwnUrl(url: string, listeners: readonly HostPort[]): boolean {
     .some(({ host }) => (WILDCARDS.has(host) ? isLocal(url) : normalize(host) === normalize(target.host)));
 }
 
-/** Whether all of a member's client URLs lead to the proxy's machine, although the member seems to run elsewhere. */
-export function lacksClientUrl({ peerUrls, clientUrls }: Member, listeners: readonly HostPort[]): boolean {
-  const isRemote = !peerUrls.some(isLocal);
-  return (
-    clientUrls.length > 0 && clientUrls.every((url) => isOwnUrl(url, listeners) || (isRemote && isLocal(url)))
-  );
+async function isOwnHost(host: string): Promise<boolean> {
+  try {
+    const addresses = (await resolveHost(host)).map(withoutZone);
+    const interfaces = Object.values(networkInterfaces()).flat();
+    return addresses.some(
+      (address) => isLocalHost(address) || interfaces.some((it) => it?.address === address),
+    );
+  } catch {
+    // The name does not resolve, or a sandbox denies the netlink socket.
+    return false;
+  }
+}
+
+/**
+ * Returns those of a member's client URLs that lead to it from this machine. A loopback URL only does if the member runs
+ * here. Even then, a URL on its peer host is better, because the proxy verifies the member at that host.
+ */
+export async function listUsableUrls(
+  { peerUrls, clientUrls }: Member,
+  listeners: readonly HostPort[],
+): Promise<readonly string[]> {
+  const urls = clientUrls.filter((url) => !isOwnUrl(url, listeners));
+  const others = urls.filter((url) => !isLocal(url));
+  const peerHosts = peerUrls.filter((url) => !isLocal(url)).map(getHost);
+  if (others.length === urls.length || peerHosts.length === 0) return urls;
+  if (others.some((url) => peerHosts.includes(getHost(url)))) return others;
+  return (await Promise.all(peerHosts.map(isOwnHost))).includes(true) ? urls : others;
 }

@@ -1,5 +1,5 @@
 /**
- * The file `proxy/cluster` in the data directory stores the cluster's ID and its last known peer URLs, so that a
+ * The file `proxy/cluster` in the data directory stores the cluster's ID and its last known members, so that a
  * restarted proxy finds the same cluster. etcd's proxy only stores the URLs, and ignores the other fields. Source: etcd
  * `server/etcdmain/etcd.go` `startProxy`.
  */
@@ -8,6 +8,7 @@ import { readFileSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as v from "valibot";
+import type { MemberNames } from "#etcd-api/peers/choose-cluster.ts";
 import { formatId, toNumericId } from "#etcd-api/proto/member-id.ts";
 import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
@@ -22,6 +23,8 @@ export interface KnownCluster {
   readonly peerUrls: readonly string[];
   /** How many voters the cluster had at the last refresh. */
   readonly voters?: number | undefined;
+  /** The members' names at the last refresh. */
+  readonly names?: MemberNames | undefined;
   /** See `Survey`. It is not saved, because the file is only written once the proxy has chosen. */
   readonly foundersId?: bigint | undefined;
   /** See `Survey`. It is not saved either. */
@@ -34,6 +37,12 @@ const CONTENT = v.object({
   PeerURLs: v.pipe(v.array(v.string()), v.nonEmpty()),
   ClusterID: v.optional(v.pipe(v.string(), v.regex(/^[\da-f]{1,16}$/), v.transform(toNumericId))),
   Voters: v.optional(v.number()),
+  Names: v.optional(
+    v.pipe(
+      v.record(v.string(), v.string()),
+      v.transform((names) => new Map(Object.entries(names))),
+    ),
+  ),
   Origin: v.optional(v.string()),
 });
 
@@ -71,8 +80,14 @@ export class ClusterFile {
       this.#saved = text;
       const { success, output } = v.safeParse(CONTENT, JSON.parse(text));
       if (!success) throw new Error("it lists no peer URLs, or has an invalid cluster ID");
-      const { ClusterID: clusterId, PeerURLs: peerUrls, Voters: voters, Origin: origin } = output;
-      return { clusterId, peerUrls, voters: voters ?? peerUrls.length, origin };
+      const {
+        ClusterID: clusterId,
+        PeerURLs: peerUrls,
+        Voters: voters,
+        Names: names,
+        Origin: origin,
+      } = output;
+      return { clusterId, peerUrls, voters: voters ?? peerUrls.length, names, origin };
     } catch (error) {
       if (getErrorCode(error) === "ENOENT") return undefined;
       throw environmentError(
@@ -83,9 +98,10 @@ export class ClusterFile {
   }
 
   /** Replaces the file atomically. @throws EnvironmentError */
-  async write({ clusterId, peerUrls, voters, origin }: KnownCluster): Promise<void> {
+  async write({ clusterId, peerUrls, voters, names, origin }: KnownCluster): Promise<void> {
     const ClusterID = clusterId === undefined ? undefined : formatId(clusterId);
-    const text = JSON.stringify({ PeerURLs: peerUrls, ClusterID, Voters: voters, Origin: origin });
+    const Names = names && Object.fromEntries(names);
+    const text = JSON.stringify({ PeerURLs: peerUrls, ClusterID, Voters: voters, Names, Origin: origin });
     if (text === this.#saved) return;
     const draft = `${this.path}.bak`;
     try {

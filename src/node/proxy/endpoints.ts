@@ -1,5 +1,6 @@
 /** The order and availability of the members' client URLs. Source: etcd `server/proxy/httpproxy/director.go`. */
 
+import type { Socket } from "node:net";
 import type { Logger } from "pino";
 import type { Member } from "#etcd-api/peers/member.ts";
 import type { Problem } from "#lib/errors.ts";
@@ -34,6 +35,8 @@ export class Endpoint {
    * connection seems ready, so a gRPC client would never hear why. Hence no client tries it until a health check gets through.
    */
   tlsProblem: Problem | undefined;
+  /** Whether the member has passed its last health check. */
+  isHealthy = false;
   /** False during the failure wait, in which no request tries it. */
   isAvailable = true;
   /** How long the last new connection took, including its check. */
@@ -96,8 +99,14 @@ export class Endpoint {
 }
 
 export class Endpoints {
-  /** The first one is in use. It stays first while it works, so that a client reads from the member that it has written to. */
+  /** The first one is in use. It stays first while it works and has clients. */
   all: readonly Endpoint[] = [];
+  /** The same in a random order, which spreads the load of many proxies. The first one is the proxy's preferred member. */
+  #ranked: readonly Endpoint[] = [];
+  /** If a member ranks above the one in use and has been found healthy, new client connections go there. */
+  #better: Endpoint | undefined;
+  /** Each client connection keeps its member while that works, so that it reads from the member that it has written to. */
+  readonly #assigned = new Map<Socket, Endpoint>();
   readonly #options: EndpointsOptions;
 
   constructor(options: EndpointsOptions) {
@@ -108,13 +117,23 @@ export class Endpoints {
     return this.all.filter(({ problem }) => problem === undefined);
   }
 
+  /** All endpoints, beginning with the one that this client connection should use. */
+  listFor(client?: Socket): readonly Endpoint[] {
+    if (this.#better?.problem !== undefined) this.#better = undefined;
+    const wanted = [client && this.#assigned.get(client), this.#better];
+    return [
+      ...new Set([...wanted.flatMap((each) => (each && this.all.includes(each) ? each : [])), ...this.all]),
+    ];
+  }
+
   /**
    * The endpoints in the order to try. The doubtful ones come last, because their members may be back by now. An
    * unhealthy member would accept the connection, so it is only tried if no other is left.
    */
-  available(): readonly Endpoint[] {
-    const confirmed = this.confirmed();
-    const doubtful = this.all.filter(
+  available(client?: Socket): readonly Endpoint[] {
+    const all = this.listFor(client);
+    const confirmed = all.filter(({ problem }) => problem === undefined);
+    const doubtful = all.filter(
       ({ isAvailable, problem, illness, tlsProblem }) =>
         isAvailable &&
         tlsProblem === undefined &&
@@ -122,6 +141,41 @@ export class Endpoints {
         (illness === undefined || confirmed.length === 0),
     );
     return [...confirmed, ...doubtful];
+  }
+
+  /**
+   * Binds a client connection to a member.
+   * @param used By default, the member that the connection should use, even if another one has been quicker this time.
+   */
+  assign(client: Socket, used?: Endpoint): void {
+    const before = this.#assigned.get(client);
+    if (client.destroyed || (before && before.problem === undefined && this.all.includes(before))) return;
+    const endpoint = used ?? this.listFor(client).find(({ problem }) => problem === undefined);
+    if (endpoint === undefined) return;
+    if (before === undefined) client.once("close", () => this.#assigned.delete(client));
+    this.#assigned.set(client, endpoint);
+  }
+
+  /**
+   * Sends new client connections to the healthy member that ranks highest. Otherwise a rolling restart would drive all
+   * proxies to one member, and leave them there. Call it after a round of health checks.
+   */
+  rebalance(): void {
+    const [present] = this.listFor();
+    const best = this.#ranked.find(
+      (each) => each === present || (each.isHealthy && each.problem === undefined),
+    );
+    if (best === undefined) return;
+    if (best !== present) {
+      this.#better = best;
+      this.#options.logger.info(
+        { endpoint: best.url.text },
+        "proxy sends new connections to its preferred member",
+      );
+    }
+    const [first] = this.all;
+    if (first?.problem === undefined && ![...this.#assigned.values()].some((each) => each === first))
+      this.all = [best, ...this.all.filter((each) => each !== best)];
   }
 
   /**
@@ -137,8 +191,8 @@ export class Endpoints {
   }
 
   /**
-   * Replaces the list, and keeps the state of the URLs that stay. The one in use stays first. The others are shuffled,
-   * which spreads the load of many proxies.
+   * Replaces the list, and keeps the state of the URLs that stay. The one in use stays first. A new URL gets a random
+   * rank, so a new member becomes the preferred one for its share of the proxies.
    */
   update(members: readonly Pick<Member, "peerUrls" | "clientUrls">[]): void {
     const { logger, random = Math.random } = this.#options;
@@ -160,10 +214,14 @@ export class Endpoints {
     const isSame = found.size === this.all.length && this.all.every(({ url }) => found.has(url.text));
     const [first] = this.all;
     if (!isSame) {
-      const others = [...found.values()].filter((each) => each !== first);
+      const ranked = this.#ranked.filter(({ url }) => found.has(url.text));
+      for (const endpoint of found.values())
+        if (!ranked.includes(endpoint))
+          ranked.splice(Math.floor(random() * (ranked.length + 1)), 0, endpoint);
+      this.#ranked = ranked;
       const stays = first !== undefined && found.has(first.url.text);
       if (first !== undefined && !stays) this.#logLeaving(first, "it is no longer a member of the cluster");
-      this.all = [...(stays ? [first] : []), ...shuffle(others, random)];
+      this.all = [...(stays ? [first] : []), ...ranked.filter((each) => each !== first)];
     }
     if (this.confirmed().length === 0) for (const endpoint of this.all) endpoint.retest();
   }
@@ -171,16 +229,4 @@ export class Endpoints {
   #logLeaving({ url }: Endpoint, reason: string): void {
     this.#options.logger.info({ endpoint: url.text, reason }, "proxy left a member");
   }
-}
-
-/** The Fisher-Yates shuffle. */
-function shuffle<T>(values: readonly T[], random: () => number): T[] {
-  const all = [...values];
-  for (let last = all.length - 1; last > 0; last--) {
-    const other = Math.floor(random() * (last + 1));
-    const value = all[last] as T;
-    all[last] = all[other] as T;
-    all[other] = value;
-  }
-  return all;
 }

@@ -61,6 +61,7 @@ export class HealthChecks {
     const hasHealthy = alternatives.some(({ problem }) => problem === undefined);
     const worse = new Map<Endpoint, string>();
     for (const { endpoint, problem } of results) {
+      endpoint.isHealthy = problem === undefined;
       const isWorse = hasHealthy || (alternatives.length > 0 && endpoint.mismatch !== undefined);
       if (problem !== undefined && isWorse) worse.set(endpoint, problem);
     }
@@ -79,6 +80,7 @@ export class HealthChecks {
       endpoint.illness = reason;
       if (reason !== undefined) disconnect(reason, endpoint.url);
     }
+    endpoints.rebalance();
   }
 }
 

@@ -7,10 +7,12 @@ import type { Logger } from "pino";
 import {
   type Cluster,
   findMismatch,
+  listNames,
   listPeerUrls,
   listVoters,
   type PeerAnswer,
 } from "#etcd-api/peers/choose-cluster.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { Problem } from "#lib/errors.ts";
@@ -18,7 +20,7 @@ import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { DialTarget } from "#net/client/dial-target.ts";
 import { adviseOnRefusal, CHECK_MEMBERS, type ClusterSource } from "../bootstrap/cluster-source.ts";
-import { isOwnUrl, lacksClientUrl } from "./client-urls.ts";
+import { listUsableUrls } from "./client-urls.ts";
 import type { ClusterFile, KnownCluster } from "./cluster-file.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import type { HealthChecks } from "./health.ts";
@@ -102,7 +104,10 @@ export class OwnCluster {
       this.endpoints.all.find(({ tlsProblem }) => tlsProblem)?.tlsProblem?.advice ?? CHECK_MEMBERS;
     const cluster = `this proxy's cluster ${formatId(this.#known.clusterId ?? 0n)}`;
     return this.endpoints.all.length === 0
-      ? { problem: `${cluster} has no client URL to forward to`, advice: "check --advertise-client-urls" }
+      ? {
+          problem: `${cluster} has no client URL to forward to`,
+          advice: "give each member its own address in --advertise-client-urls",
+        }
       : { problem: `no member of ${cluster} can be used: ${reasons.join(", ")}`, advice };
   }
 
@@ -167,27 +172,34 @@ export class OwnCluster {
     const { file, listeners, disconnect, logger } = this.#options;
     const { clusterId } = cluster;
     const peerUrls = listPeerUrls(cluster);
+    // A learner rejects almost every request.
+    const voters = listVoters(cluster);
+    const usable = await Promise.all(
+      voters.map(async (each) => ({ ...each, clientUrls: await listUsableUrls(each, listeners) })),
+    );
+    if (this.#isClosed) return;
     this.#switchTo(clusterId);
     if (this.#isNews("peers", peerUrls.join()) && peerUrls.join() !== this.#known.peerUrls.join())
       logger.info({ from: this.#known.peerUrls, to: peerUrls }, "proxy updated peer URLs");
-    // A learner rejects almost every request.
-    const voters = listVoters(cluster);
-    this.#known = { ...this.#known, clusterId, peerUrls, voters: voters.length, isFirstStart: undefined };
+    const names = listNames(cluster);
+    this.#known = {
+      ...this.#known,
+      clusterId,
+      peerUrls,
+      names,
+      voters: voters.length,
+      isFirstStart: undefined,
+    };
     this.#cluster = cluster;
     this.#refusal = undefined;
     const before = this.endpoints.all;
-    this.endpoints.update(
-      voters.map((each) => ({
-        ...each,
-        clientUrls: each.clientUrls.filter((url) => !isOwnUrl(url, listeners)),
-      })),
-    );
+    this.endpoints.update(usable);
     // A member hangs, and is removed from the cluster. It never closes its connections, so we do, and its clients reconnect.
     for (const endpoint of before)
       if (!this.endpoints.all.includes(endpoint)) disconnect("the member has left the cluster", endpoint.url);
     for (const url of this.#answers.keys()) if (!peerUrls.includes(url)) this.#answers.delete(url);
     this.#reviewEndpoints();
-    this.#warnOfLocalUrls(cluster);
+    this.#warnOfLocalUrls(voters.filter((_, at) => usable[at]?.clientUrls.length === 0));
     await file.write(this.#known).catch((error: unknown) => {
       if (this.#isNews("file", String(error))) logger.warn({ error }, "proxy failed to write cluster file");
     });
@@ -241,10 +253,10 @@ export class OwnCluster {
     if (this.#isNews("state", problem)) logger.warn({ error: problem, hint: advice }, MSG.proxyRefuses);
   }
 
-  #warnOfLocalUrls({ members }: Cluster): void {
-    const { listeners, logger } = this.#options;
-    const lacking = members
-      .filter((member) => lacksClientUrl(member, listeners))
+  #warnOfLocalUrls(unusable: readonly Member[]): void {
+    const { logger } = this.#options;
+    const lacking = unusable
+      .filter(({ clientUrls }) => clientUrls.length > 0)
       .map(({ name, clientUrls }) => `${name}=${clientUrls.join()}`);
     if (this.#isNews("local URLs", lacking.join()) && lacking.length > 0)
       logger.warn(

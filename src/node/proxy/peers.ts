@@ -132,14 +132,19 @@ async function addAddresses(addresses: Map<string, string>, answers: readonly Pe
   const urls = answers.flatMap(({ url, cluster }) => [url, ...(cluster ? listPeerUrls(cluster) : [])]);
   const lookups = [...new Set(urls)]
     .filter((url) => !addresses.has(url))
-    .map(async (url) => addresses.set(url, await limitLookup(resolveUrl(url)).catch(() => url)));
+    .map(async (url) => addresses.set(url, await resolveUrl(url).catch(() => url)));
   await Promise.all(lookups);
 }
 
 async function resolveUrl(url: string): Promise<string> {
   const { scheme, host, port } = parseUrl(url);
-  const [address = host] = (await lastingResolver.addresses(host)).toSorted();
+  const [address = host] = (await resolveHost(host)).toSorted();
   return `${scheme}://${joinHostPort(address, port)}`;
+}
+
+/** @throws if the host does not resolve in time. */
+export function resolveHost(host: string): Promise<readonly string[]> {
+  return limitLookup(lastingResolver.addresses(host));
 }
 
 function limitLookup<T>(lookup: Promise<T>): Promise<T> {

@@ -85,13 +85,14 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
       info({ url: endpoint.url.text, error }, "failed to direct request");
     };
     for (let mayReuse = true; !signal.aborted; mayReuse = false) {
-      const findIdle = () => (mayReuse ? upstream.findIdle(cluster.endpoints) : undefined);
+      const findIdle = () => (mayReuse ? upstream.findIdle(cluster.endpoints, incoming.socket) : undefined);
       const connection: (Pick<Connection, "endpoint"> & Partial<Connection>) | undefined =
         findIdle() ??
         (await upstream.connect({ cluster, candidates, protocol: "http/1.1", onFailure })) ??
         findIdle();
       if (connection === undefined) break;
       const { endpoint, socket } = connection;
+      cluster.endpoints.assign(incoming.socket);
       const outbound = buildOutbound(incoming, formatHostHeader(endpoint.url), body, signal);
       const request = upstream.startRequest({ ...outbound, target: endpoint.url, socket });
       try {
@@ -127,7 +128,7 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
       sendResponse(outgoing, body, extra);
       return;
     }
-    const available = cluster.endpoints.available();
+    const available = cluster.endpoints.available(incoming.socket);
     const remote = formatRemoteAddress(incoming.socket);
     const signal = createDisconnectSignal(outgoing);
     if (!body.isComplete) prepareStreaming(incoming, outgoing);

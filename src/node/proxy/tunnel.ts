@@ -86,6 +86,7 @@ export class Tunnels {
       });
       if (connection !== undefined) {
         unread?.close();
+        cluster.endpoints.assign(client, connection.endpoint);
         return splice(client, connection.socket);
       }
       await sleep(WAIT.pauseMs);

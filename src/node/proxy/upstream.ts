@@ -104,8 +104,8 @@ export class Upstream {
    * Returns an endpoint for which `startRequest` needs no new connection, if it is called at once. An idle connection
    * was verified when it was opened, so it is good even if its member cannot be verified now.
    */
-  findIdle(endpoints: Endpoints): Pick<Connection, "endpoint"> | undefined {
-    for (const endpoint of endpoints.all) {
+  findIdle(endpoints: Endpoints, client: Socket): Pick<Connection, "endpoint"> | undefined {
+    for (const endpoint of endpoints.listFor(client)) {
       if (this.#pool.hasIdle(endpoint.url)) {
         endpoints.prefer(endpoint);
         return { endpoint };

@@ -304,6 +304,16 @@ test("an open token does not follow a cluster that is restored under other names
   expect(token.shown).toMatchObject({ clients: FOUNDERS, warnings: [expect.stringContaining("token sync")] });
 });
 
+test("an open token does not follow a new cluster in which one member has another name", async () => {
+  const token = await bootSeen({});
+  token.lan.found([1, 2, 3], (n) => ({
+    ...(n === 3 && { name: "new" }),
+    ...advertise("http://HOST:4001")(n),
+  }));
+  await token.pass(60);
+  expect(token.shown).toMatchObject({ clients: FOUNDERS, warnings: [expect.stringContaining("token sync")] });
+});
+
 test("an open token is superseded by a cluster that another token has founded on its machines, and by its restores", async () => {
   const token = await bootSeen({});
   token.claim(token.lan.found([1, 2, 3], advertise("http://HOST:4001")));

@@ -2,6 +2,8 @@
 import {
   type Cluster,
   hasStartedOver,
+  keepsNames,
+  listNames,
   listVoters,
   type RunningPeer,
 } from "#etcd-api/peers/choose-cluster.ts";
@@ -25,7 +27,7 @@ export interface Candidate {
   readonly clusterId: string;
   /** Whether it has another ID than the token's cluster had, as after a restore. */
   readonly isNew: boolean;
-  /** Whether enough of its members have the same names as before. A DNS token does not ask for that. */
+  /** Whether most of its members have published the same names as before, and none another. A DNS token does not ask for that. */
   readonly hasSameNames: boolean;
   readonly answers: readonly RunningPeer[];
 }
@@ -49,7 +51,9 @@ export function findCandidate(
     if (clusterId === ownId) continue;
     const alike = answers.filter((answer) => mayBeRestored(cluster, known, answer));
     if (!hasMajority(known, alike)) continue;
-    const named = alike.filter((answer) => hasSameName(cluster, known, answer));
+    const named = alike.filter(
+      (answer) => hasSameName(cluster, known, answer) && keepsAllNames(cluster, known, answer),
+    );
     return {
       clusterId,
       isNew: true,
@@ -93,6 +97,16 @@ function hasSameName(
   const listed = listCurrentMembers(cluster);
   const theirs = other.members.find(({ peerUrls }) => listAddresses(cluster, listed, peerUrls).includes(url));
   return known.some(({ name, addresses }) => addresses.includes(url) && name === theirs?.name);
+}
+
+function keepsAllNames(cluster: Followed, known: readonly KnownMember[], answer: RunningPeer): boolean {
+  const listed = listCurrentMembers(cluster);
+  const ours = known.map(({ name, addresses }) => ({ name, peerUrls: addresses }));
+  const theirs = answer.cluster.members.map(({ name, peerUrls }) => ({
+    name,
+    peerUrls: listAddresses(cluster, listed, peerUrls),
+  }));
+  return keepsNames(listNames({ members: ours }), listNames({ members: theirs }));
 }
 
 function hasMajority(known: readonly KnownMember[], answers: readonly RunningPeer[]): boolean {

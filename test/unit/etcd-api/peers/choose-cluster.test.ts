@@ -198,3 +198,25 @@ test("a new proxy does not take another cluster at its token's addresses for a r
   expect(chooseCluster(survey).type).toBe("follow");
   expect(chooseCluster({ ...survey, isFirstStart: true }).type).toBe("refuse");
 });
+
+test.each([
+  ["follows a restore that keeps them", "a=x b=y", "ab", "x y", "follow"],
+  ["refuses a cluster with other names", "a=x b=y", "ab", "p q", "refuse"],
+  ["refuses a cluster with one other name", "a=x b=y c=z", "abc", "x y q", "refuse"],
+  ["refuses other names under host names for the same addresses", "a=x b=y", "AB", "p q", "refuse"],
+  ["waits until all members have published theirs", "a=x b=y", "ab", "x ", "refuse"],
+  ["follows a restore under new host names", "a=x b=y", "AB", "x y", "follow"],
+  ["follows SRV records to new machines with new names", "a=x b=y", "de", "p q", "follow"],
+  ["follows any restore if its file has none", "", "ab", "p q", "follow"],
+])("a proxy that compares its members' names %s", (_title, before, urls, after, expected) => {
+  const { clusterId, members } = parseCluster(`9/${urls}`);
+  const cluster = {
+    clusterId,
+    members: members.map((each, at) => ({ ...each, name: after.split(" ")[at] ?? "" })),
+  };
+  const answers = urls.split("").map((url) => ({ url, cluster }));
+  const names = new Map((before.match(/\S+/g) ?? []).map((word) => [word.charAt(0), word.charAt(2)]));
+  const survey = { clusterId: 7n, names, addresses: ADDRESSES };
+  expect(chooseCluster({ ...survey, saved: answers }).type).toBe(expected);
+  expect(chooseCluster({ ...survey, saved: [], listed: answers }).type).toBe(expected);
+});

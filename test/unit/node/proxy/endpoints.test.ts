@@ -33,17 +33,17 @@ const get = (endpoints: Endpoints, at: number): Endpoint =>
 test("the proxy shuffles its endpoints when they change, but stays with the one in use until it leaves", () => {
   const lines: string[] = [];
   const endpoints = open({ random: () => 0, logger: createLogger("info", (line) => lines.push(line)) });
-  expect(listAvailableUrls(endpoints)).toEqual([M[1], M[2], M[0]]);
+  expect(listAvailableUrls(endpoints)).toEqual(M.toReversed());
   endpoints.update([...MEMBERS, { peerUrls: [], clientUrls: ["http://new:1"] }]);
-  expect(listAvailableUrls(endpoints)).toEqual([M[1], M[2], "http://new:1", M[0]]);
+  expect(listAvailableUrls(endpoints)).toEqual([M[2], "http://new:1", M[1], M[0]]);
   expect(lines).toEqual([]);
-  endpoints.update(MEMBERS.slice(2));
+  endpoints.update(MEMBERS.slice(0, 1));
   expect(lines.map((line) => JSON.parse(line) as unknown)).toMatchObject([
-    { msg: "proxy left a member", endpoint: M[1], reason: "it is no longer a member of the cluster" },
+    { msg: "proxy left a member", endpoint: M[2], reason: "it is no longer a member of the cluster" },
   ]);
 });
 
-test("the proxy logs why it leaves a member, and does not return when that member recovers", () => {
+test("the proxy logs why it leaves a member, and does not return before that member passes a health check", () => {
   const lines: string[] = [];
   const endpoints = open({ logger: createLogger("info", (line) => lines.push(line)) });
   const first = get(endpoints, 0);
@@ -51,10 +51,31 @@ test("the proxy logs why it leaves a member, and does not return when that membe
   endpoints.prefer(get(endpoints, 1));
   first.illness = undefined;
   endpoints.update(MEMBERS);
+  endpoints.rebalance();
   expect(listAvailableUrls(endpoints)).toEqual([M[1], M[2], M[0]]);
   expect(lines.map((line) => JSON.parse(line) as unknown)).toMatchObject([
     { msg: "proxy left a member", endpoint: M[0], reason: "no leader" },
   ]);
+});
+
+test("thirty proxies are spread as before once the members have restarted one by one", () => {
+  const proxies = Array.from({ length: 30 }, (_, at) => {
+    const numbers = [0, (at % 2) / 2, (at % 3) / 3];
+    return open({ random: () => numbers.shift() ?? 0 });
+  });
+  const listUsed = () => proxies.map((endpoints) => listAvailableUrls(endpoints)[0]);
+  const before = listUsed();
+  expect(new Set(before).size).toBe(3);
+  for (const down of [...M, undefined])
+    for (const endpoints of proxies) {
+      for (const endpoint of endpoints.all) {
+        endpoint.isHealthy = endpoint.url.text !== down;
+        endpoint.illness = endpoint.isHealthy ? undefined : "down";
+      }
+      endpoints.prefer(must(endpoints.available()[0], () => "no endpoint"));
+      endpoints.rebalance();
+    }
+  expect(listUsed()).toEqual(before);
 });
 
 test("the proxy only tries an unhealthy member if no other is left", () => {

@@ -230,9 +230,10 @@ describe("the proxy", () => {
     const own = await openMember(({ url }, outgoing) =>
       url === "/slow" ? arrived.resolve(outgoing) : outgoing.end("own"),
     );
-    const { url, endpoints } = await openProxy([other.url, own.url]);
+    const { url, port, endpoints } = await openProxy([other.url, own.url]);
     const get = async (path: string): Promise<string> => (await fetch(url + path)).text();
-    await get("/");
+    // This connection must end, because it would keep its member.
+    await exchange(port, "GET / HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n");
     endpoints.all = endpoints.all.toReversed();
     await get("/");
     for (const endpoint of endpoints.all) endpoint.mismatch = "silent";

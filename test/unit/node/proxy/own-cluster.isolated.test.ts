@@ -107,7 +107,12 @@ test("a proxy rejects a stray member at once, and uses it again when it has rejo
   await expect(verify(1)).rejects.toThrow("http://10.0.0.1:2380 is the only member of cluster 9");
   await vi.advanceTimersByTimeAsync(20_000);
   expect(listConfirmed()).toEqual([2, 3]);
-  expect(saved.at(-1)).toEqual({ clusterId: 7n, peerUrls: [1, 2, 3].map(toPeerUrl), voters: 3 });
+  expect(saved.at(-1)).toEqual({
+    clusterId: 7n,
+    peerUrls: [1, 2, 3].map(toPeerUrl),
+    names: new Map([1, 2, 3].map((host) => [toPeerUrl(host), `m${host}`])),
+    voters: 3,
+  });
   expect(countLines("not part of this proxy's cluster")).toBe(1);
   run(7n, [1, 2, 3]);
   await verify(1);

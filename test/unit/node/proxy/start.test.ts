@@ -10,6 +10,7 @@ import { connect as connectTls, createServer as createTlsServer } from "node:tls
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { lastingResolver } from "#lib/resolver.ts";
 import { type MemberRequest, requestMember } from "#net/client/http-client.ts";
+import { ConnectionPool } from "#net/client/http-request.ts";
 import type { Proxy } from "#node/proxy/start.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
@@ -24,7 +25,7 @@ test("the proxy finds the members through any live peer, and saves their URLs", 
   expect(await text(proxy)).toBe("got");
   const file = join(proxy.dataDir, "proxy", "cluster");
   expect(readFileSync(file, "utf8")).toBe(
-    `{"PeerURLs":${JSON.stringify([member.url, dead].toSorted())},"ClusterID":"cdf818194e3a8c32","Voters":2}`,
+    `{"PeerURLs":${JSON.stringify([member.url, dead].toSorted())},"ClusterID":"cdf818194e3a8c32","Voters":2,"Names":{"${member.url}":"m1"}}`,
   );
   const log = proxy.lines.join("");
   for (const msg of [
@@ -78,6 +79,30 @@ test("the proxy closes a watch at an unhealthy member, and sends the next one to
   );
 });
 
+test("new connections return to the preferred member once it is healthy, and established ones keep theirs", async () => {
+  vi.spyOn(Math, "random").mockReturnValue(0.999);
+  let status = 200;
+  const first = await openMember((_incoming, outgoing) => outgoing.writeHead(status).end("first"));
+  const member = await openCluster("", { clientURLs: [first.url, (await openCluster("second")).url] });
+  const { clientUrls, lines } = await start([member.url], ["--proxy-refresh-interval=50"]);
+  const pool = new ConnectionPool();
+  onTestFinished(() => pool.destroy());
+  const read = async (options = {}): Promise<string> =>
+    (
+      await requestMember(
+        clientUrls[0] ?? "",
+        { method: "GET", path: "/a" },
+        { timeoutMs: 60_000, ...options },
+      )
+    ).body;
+  expect(await read({ pool })).toBe("first");
+  status = 503;
+  await expect.poll(() => read({ pool })).toBe("second");
+  status = 200;
+  await expect.poll(() => lines.join("")).toContain("new connections to its preferred member");
+  expect([await read(), await read({ pool })]).toEqual(["first", "second"]);
+});
+
 test("the proxy prefers its saved peer URLs to its flags", async () => {
   const member = await openCluster();
   const first = await start([member.url]);
@@ -106,6 +131,32 @@ test("a restarted proxy refuses another cluster at its peer URL, unless its file
   expect(member.seen.filter(({ line }) => line !== "GET /members")).toEqual([]);
   expect(await restart({ ClusterID: "7", Origin: "a" }, "b")).toBe("got");
   expect(await restart({})).toBe("got");
+});
+
+test("a restarted proxy only follows a new cluster at its addresses if the names in its file match, or are missing", async () => {
+  const members: object[] = [];
+  const openPeer = async (id: number): Promise<string> => {
+    const { url } = await openMember((incoming, outgoing) => {
+      outgoing
+        .setHeader("X-Etcd-Cluster-Id", "9")
+        .end(incoming.url === "/members" ? JSON.stringify(members) : "got");
+    });
+    members.push({ id, name: `m${id}`, peerURLs: [url], clientURLs: [url] });
+    return url;
+  };
+  const [first, second] = [await openPeer(1), await openPeer(2)];
+  const restart = async (Names?: object): Promise<string> => {
+    const dataDir = newDataDir();
+    mkdirSync(join(dataDir, "proxy"));
+    writeFileSync(
+      join(dataDir, "proxy/cluster"),
+      JSON.stringify({ PeerURLs: [first, second], ClusterID: "7", Names }),
+    );
+    return text(await start([], [], dataDir));
+  };
+  expect(await restart({ [first]: "ours1", [second]: "ours2" })).toMatch(/have other names.* delete /);
+  expect(await restart({ [first]: "m1", [second]: "m2" })).toBe("got");
+  expect(await restart()).toBe("got");
 });
 
 test("the proxy starts while no member responds, and finds one that starts later", async () => {
