@@ -68,7 +68,7 @@ const pkiRevoke = defineCommand({
       new Date(),
     );
     for (const file of files)
-      printNote(`revoked ${file}; copy ${listRevocationFiles(authority).join(" and ")} to every member`);
+      printNote(`revoked ${file}; copy ${listRevocationFiles(authority).join(" and ")} to every member and proxy`);
     return 0;
   },
 });
