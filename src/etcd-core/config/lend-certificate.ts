@@ -4,7 +4,12 @@
  */
 import { boolean } from "#lib/flags/flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
-import type { NodeConfig } from "./node-config.ts";
+
+interface ProxyListeners {
+  readonly proxyLendsCert: boolean;
+  readonly listenClientUrls: readonly ListenUrl[];
+  readonly listenClientHttpUrls: readonly ListenUrl[];
+}
 
 export const LEND_CERT_FLAG = boolean(
   "let a proxy present its certificate to the members even for clients that have none",
@@ -19,10 +24,7 @@ export const ADVISE_ON_LENDING =
  * count, because its file's permissions decide who connects.
  * @param isDemandedByTls Whether the https listeners demand a client certificate.
  */
-export function findOpenListener(
-  config: Pick<NodeConfig, "proxyLendsCert" | "listenClientUrls" | "listenClientHttpUrls">,
-  isDemandedByTls: boolean,
-): ListenUrl | undefined {
+export function findOpenListener(config: ProxyListeners, isDemandedByTls: boolean): ListenUrl | undefined {
   if (config.proxyLendsCert) return undefined;
   return [...config.listenClientUrls, ...config.listenClientHttpUrls].find(
     ({ scheme }) => scheme === "http" || (scheme === "https" && !isDemandedByTls),
