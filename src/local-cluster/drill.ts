@@ -5,22 +5,22 @@
 
 import { rmSync } from "node:fs";
 import { resolve } from "node:path";
+import { adviseOnLocation } from "#agent/backup/backup-flags.ts";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
 import { estimateFetchMemoryMib, PIECES_MEMORY_MIB, runBackupJob } from "#agent/backup/jobs/run-job.ts";
 import { formatAge } from "#agent/recovery/format-plan.ts";
 import { getReach } from "#agent/rules/backups/pieces.ts";
 import {
+  checkShortfall,
   chooseListed,
   describeChange,
   describeReach,
-  explainShortfall,
   getAppliedPieces,
   getReachTime,
-  toExactTarget,
 } from "#agent/rules/backups/restore-target.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { formatTarget, formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
@@ -150,17 +150,11 @@ export class Drill extends CertificateAccess {
     const backups = await runBackupJob("listBackups", input, signal, { memoryMib: PIECES_MEMORY_MIB });
     if (backups.length === 0)
       throw new RefusedError("backup_missing", `${location} has no backup of this cluster`, {
-        advice: "check the location and the join URL",
+        advice: adviseOnLocation(location, "check the location and the join URL"),
       });
     const backup = chooseListed(backups, target, location, "--restore");
-    const shortfall = explainShortfall(backup, backups, target);
-    if (shortfall === undefined) return backup;
-    // A nightly drill has to fail if pieces are damaged or missing, because nothing else would read them.
-    if (backup.reach?.problem !== undefined)
-      throw new RefusedError("backup_damaged", shortfall, {
-        advice: `to open what is left, use ${formatTarget(toExactTarget(backup), "--restore")} instead`,
-      });
-    note(`warning: ${shortfall}`);
+    const shortfall = checkShortfall(backup, backups, target, "--restore");
+    if (shortfall !== undefined) note(`warning: ${shortfall}`);
     return backup;
   }
 

@@ -34,29 +34,88 @@ export function parseRcloneLocation(location: string): { readonly remote: string
   return { remote, path };
 }
 
-/** A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. The default is empty. */
+/** @throws Error unless the location is a directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. */
+function parseLocation(given: string): string {
+  if (isRclone(given)) {
+    parseRcloneLocation(given);
+    return given;
+  }
+  // Some servers resolve "." and ".." when they store an object, but not when they list objects.
+  if (/^s3:.*\/\.\.?(?:\/|$)/.test(given))
+    throw new Error('expected a prefix without "." or ".." as a folder');
+  if (!/^s3:|:\/\//i.test(given) || /^s3:\/\/[\w.-]{3,255}(?:\/|$)/.test(given)) return given;
+  throw new Error(
+    "expected a directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH; a server's URL goes in AWS_ENDPOINT_URL",
+  );
+}
+
+const AS_FOLDER = "for a folder of that name, begin with ./";
+
+/** Each of these is a valid name, but would put the backups somewhere else than the operator thinks. */
+const LOOKALIKES: readonly (readonly [RegExp, string])[] = [
+  [/\s#|^#/, "the comment would be part of the name; put it on a line of its own"],
+  [/\r$/, "it ends with a carriage return; save the file that sets it with Unix line endings"],
+  [/^\s|\s$|\p{Cc}/u, "it has outer white space or a control character; remove that"],
+  [/^["']/, "the quotes would be part of the name; remove them"],
+  [/^~|\$[\w{(]/, "nothing has expanded its ~ or its variable; write the full name"],
+  [
+    /^(?:none|off|no|false|disabled?|null|0|on|yes|true|enabled?|1|-)$/i,
+    `it would be a folder on this machine; only \`quorate join --backup-to ${NO_BACKUPS}\` turns backups off, and ${AS_FOLDER}`,
+  ],
+  // A colon in a time of day does not name a host.
+  [
+    /^(?!s3:\/\/|rclone:|[^/:]*\d\d:\d\d)[^/]*:|^\\|^\/\/[^/]/i,
+    `it would be a folder on this machine; for another machine or a cloud, write rclone:REMOTE:PATH or s3://BUCKET/PREFIX, and ${AS_FOLDER}`,
+  ],
+];
+
+/** Says what is wrong with a name that only looks like a place for backups, and what to write instead. */
+export function explainLookalike(location: string): string | undefined {
+  return LOOKALIKES.find(([pattern]) => pattern.test(location))?.[1];
+}
+
+/** Returns the advice for a location in which no backup was found. */
+export function adviseOnLocation(location: string, otherwise: string): string {
+  const mistake = explainLookalike(location);
+  return mistake === undefined ? otherwise : `check ${JSON.stringify(location)}, because ${mistake}`;
+}
+
+/** A location to read. It takes any name as it is, so that it finds backups that were stored under a mistaken one. */
+export function locationFlag(help: string): Flag<string> {
+  return { ...text(help, "", "DIR|URL"), isVerbatim: true, parse: parseLocation };
+}
+
+/** A location to write to. */
 export function destinationFlag(help: string): Flag<string> {
   const parse = (given: string): string => {
-    if (isRclone(given)) {
-      parseRcloneLocation(given);
-      return given;
-    }
-    // Some servers resolve "." and ".." when they store an object, but not when they list objects.
-    if (/^s3:.*\/\.\.?(?:\/|$)/.test(given))
-      throw new Error('expected a prefix without "." or ".." as a folder');
-    if (!/^s3:|:\/\//i.test(given) || /^s3:\/\/[\w.-]{3,255}(?:\/|$)/.test(given)) return given;
-    throw new Error(
-      "expected a directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH; a server's URL goes in AWS_ENDPOINT_URL",
-    );
+    const mistake = explainLookalike(parseLocation(given));
+    if (mistake !== undefined) throw new Error(mistake);
+    return given;
   };
-  return { ...text(help, "", "DIR|URL"), parse };
+  return { ...locationFlag(help), parse };
 }
 
 /** `--backup-from`, for a command that reads a cluster's backups itself. It is empty if backups are switched off. */
 export function sourceFlag(help: string): Flag<string> {
-  const flag = destinationFlag(`${help}; defaults to QUORATE_BACKUP_TO`);
+  const flag = locationFlag(`${help}; defaults to QUORATE_BACKUP_TO`);
   const parse = (given: string): string => (given === NO_BACKUPS ? "" : flag.parse(given));
-  return withoutVariable({ ...flag, parse, acceptsEmpty: true, fallbackVariable: "QUORATE_BACKUP_TO" });
+  return withoutVariable({ ...flag, acceptsEmpty: true, parse, fallbackVariable: "QUORATE_BACKUP_TO" });
+}
+
+export interface BackupDestination {
+  readonly location: string;
+  /** From `explainLookalike`. The flag does not throw it, because a member with data has to start anyway. */
+  readonly mistake?: string | undefined;
+}
+
+function backupToFlag(help: string): Flag<BackupDestination> {
+  const parse = (location: string): BackupDestination =>
+    location === NO_BACKUPS ? { location } : { location, mistake: explainLookalike(parseLocation(location)) };
+  return { ...locationFlag(help), fallback: { location: "" }, parse };
+}
+
+export function describeMistake({ location, mistake }: BackupDestination): string | undefined {
+  return mistake && `--backup-to (QUORATE_BACKUP_TO) is ${JSON.stringify(location)}, but ${mistake}`;
 }
 
 /** A duration, or "off", which gives 0. */
@@ -75,7 +134,7 @@ function pieceIntervalFlag(): Flag<number> {
 }
 
 export const BACKUP_FLAGS = {
-  "backup-to": destinationFlag(
+  "backup-to": backupToFlag(
     "directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH for encrypted backups, or none to turn backups off; needs a join URL",
   ),
   "backup-interval": duration("time between full backups", "1h", 1000, WEEK_MS),

@@ -123,30 +123,17 @@ export class BackupStore {
     return { saved, kept: all.filter((backup) => !removed.includes(backup)), removed };
   }
 
-  /**
-   * Writes the first intact backup of `candidates` to `file`, which appears only if that succeeds. It only falls back
-   * to an older backup if one is damaged. If the destination itself fails, it throws.
-   * @param candidates From `list`.
-   * @param onDamaged Called with a message about each backup that is skipped.
-   * @throws RefusedError backup_missing
-   */
-  async fetch(
-    candidates: readonly Backup[],
-    file: string,
-    onDamaged: (problem: string) => void,
-  ): Promise<Backup> {
+  /** Returns the first of these backups that can be read to its end. @throws BackupError if the destination fails. */
+  async findIntact(candidates: readonly Backup[]): Promise<Backup | undefined> {
     for (const backup of candidates) {
       try {
-        await this.download(backup.name, file);
+        for await (const _ of this.#read(backup.name));
         return backup;
       } catch (error) {
-        if (!hasCode(error, "backup_damaged")) throw error;
-        onDamaged(getErrorMessage(error));
+        if (!hasCode(error, "backup_damaged")) throw toBackupError("fetch a backup", this.location, error);
       }
     }
-    throw new RefusedError("backup_missing", `${this.location} has no intact backup that matches`, {
-      advice: "check the location and the secret",
-    });
+    return undefined;
   }
 
   /** Writes one backup to `file`, which appears only if that succeeds. @throws RefusedError backup_damaged, backup_missing */
@@ -242,7 +229,7 @@ export async function openStore({ location, keys, destination }: BackupStoreAcce
 
 /**
  * Opens a destination without contacting it. The S3 library is large, so it is only loaded for a bucket.
- * @param location A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`, as `destinationFlag` accepts it.
+ * @param location A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`, as `locationFlag` accepts it.
  * @param signal Aborts the requests to a bucket, or kills rclone.
  */
 export async function openDestination(

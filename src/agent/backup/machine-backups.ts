@@ -7,7 +7,7 @@ import type { BackupRequest, PieceQuery } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import type { BackupInfo } from "../rules/backups/backup-info.ts";
 import { type BackupIo, BackupSchedule, type BackupTurn } from "../rules/backups/backup-schedule.ts";
-import { updateBackupStatus } from "../rules/backups/backup-status.ts";
+import { BackupError, updateBackupStatus } from "../rules/backups/backup-status.ts";
 import { listHeldBackups, type RetentionFacts } from "../rules/backups/retention.ts";
 import type { ListedBackup, MachineStatus, MemberIds } from "../rules/machine-status.ts";
 import type { AgentContext, BackupKeeper, BackupWorker, StateStore } from "../state/agent-context.ts";
@@ -188,6 +188,10 @@ class ScheduleIo implements BackupIo {
   async list(): Promise<readonly ListedBackup[]> {
     if (this.#listing !== undefined && performance.now() < this.#listing.untilMs)
       return this.#listing.backups;
+    // Every backup begins with a listing. Failing here also keeps misplaced backups from counting as current.
+    const { mistake } = this.#options;
+    if (mistake !== undefined)
+      throw new BackupError("store a backup", mistake, { advice: "correct it, and run `quorate restart`" });
     const list = (pieces?: PieceQuery) =>
       this.#worker.list({ clusterId: this.#options.clusterId, limit: LISTED_MAX, pieces });
     const backups = await (this.#chains?.checkListing(list) ?? list());

@@ -1,26 +1,28 @@
 /** `quorate backup`: takes a cluster's backups, lists them, and decrypts them. */
 
+import { rmSync } from "node:fs";
 import { findMachines, type MachineHints, readHints } from "#agent/api/find-machines.ts";
 import { backUpNow } from "#agent/backup/back-up-now.ts";
-import { sourceFlag } from "#agent/backup/backup-flags.ts";
+import { adviseOnLocation, sourceFlag } from "#agent/backup/backup-flags.ts";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
 import { fetchBackup, listBackups } from "#agent/backup/jobs/backup-jobs.ts";
 import {
+  checkShortfall,
   chooseListed,
   describeReach,
-  explainShortfall,
   findContinuousRange,
   getAppliedPieces,
   getReachTime,
   markRewound,
+  toExactTarget,
 } from "#agent/rules/backups/restore-target.ts";
 import { explainGuesses } from "#agent/rules/backups/restored-keys.ts";
 import { collectBackups } from "#agent/rules/backups/summarize-backups.ts";
 import { listAgentAddresses } from "#agent/rules/contact.ts";
 import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { formatTarget, formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import {
   findJoinUrl,
   findPreviousJoinUrl,
@@ -28,6 +30,7 @@ import {
 } from "#discovery-api/client/signed/find-join-url.ts";
 import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { getErrorMessage, hasCode, RefusedError, UsageError } from "#lib/errors.ts";
+import { toTemporaryPath } from "#lib/files/write-file.ts";
 import { text, withoutVariable } from "#lib/flags/flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
@@ -125,9 +128,9 @@ const fetch = defineCommand({
 
 Usage: quorate backup fetch FILE [--backup-from DIR|URL] [--time TIME | --revision N] [FLAGS]
 
-Decrypts the newest intact backup, applies its pieces, and writes the result to FILE, which must not
-exist yet. The command reads the directory or bucket directly, so it works without the cluster and
-the discovery service.
+Decrypts the newest backup, applies its pieces, and writes the result to FILE, which must not exist
+yet. If the backup or a piece is damaged, the command fails, and names the closest intact state. It
+reads the directory or bucket directly, so it works without the cluster and the discovery service.
 `,
   examples: [
     "# Turn the newest backup into a snapshot for etcdutl\nquorate backup fetch snapshot.db --backup-from s3://backups/etcd",
@@ -181,37 +184,47 @@ async function readDestination(
   const backups = await listBackups({ ...access, pieces: { target, readsPieces: true } });
   if (backups.length > 0) return backups;
   throw new RefusedError("backup_missing", `${access.location} has no backup of this cluster`, {
-    advice: `check the location and the join URL; ${FOR_REGISTRY}`,
+    advice: adviseOnLocation(access.location, `check the location and the join URL; ${FOR_REGISTRY}`),
   });
 }
 
-/** Only falls back to an earlier backup if one is damaged. If the destination itself fails, it throws. */
+/** @throws RefusedError backup_damaged, which names the closest state that is intact, instead of saving that state. */
 async function fetchIntact(
   access: BackupStoreAccess,
   target: RestoreTarget,
   file: string,
 ): Promise<ListedBackup> {
+  let hasSkipped = false;
   for (let backups = await readDestination(access, target); backups.length > 0; ) {
     const chosen = chooseListed(backups, target, access.location, "--time");
+    // Any backup with the wanted revision has the same keys. For a time, an older backup is only tried out.
+    const isTrial = hasSkipped && target.revision === undefined;
+    const shortfall = isTrial ? undefined : checkShortfall(chosen, backups, target, "--time");
+    const to = isTrial ? toTemporaryPath(file) : file;
     try {
-      const { guessedLeases } = await fetchBackup({
-        ...access,
-        name: chosen.name,
-        file,
-        reach: getAppliedPieces(chosen),
-      });
-      if (guessedLeases > 0) printNote(`warning: ${explainGuesses(guessedLeases)}`);
-      const shortfall = explainShortfall(chosen, backups, target);
-      if (shortfall !== undefined) printNote(`warning: ${shortfall}`);
-      return chosen;
+      const reach = getAppliedPieces(chosen);
+      const { guessedLeases } = await fetchBackup({ ...access, name: chosen.name, file: to, reach });
+      if (guessedLeases > 0 && !isTrial) printNote(`warning: ${explainGuesses(guessedLeases)}`);
     } catch (error) {
       if (!hasCode(error, "backup_damaged")) throw error;
+      hasSkipped = true;
       printNote(`warning: ${getErrorMessage(error)}`);
       backups = markRewound(
         backups.filter((each) => each !== chosen),
         target,
       );
+      continue;
     }
+    if (shortfall !== undefined) printNote(`warning: ${shortfall}`);
+    if (!isTrial) return chosen;
+    rmSync(to);
+    throw new RefusedError(
+      "backup_damaged",
+      `saved nothing, because the intact backups only reach ${describeReach(chosen)}`,
+      {
+        advice: `to fetch that state, use ${formatTarget(toExactTarget(chosen), "--time")}`,
+      },
+    );
   }
   throw new RefusedError("backup_missing", `${access.location} has no intact backup`, {
     advice: "check the location and the secret",

@@ -1,6 +1,6 @@
 /** `quorate restore`: brings back one prefix, takes a cluster back to a backup, or fills it from another cluster's. */
 import { isAbsolute } from "node:path";
-import { destinationFlag, isRemote } from "#agent/backup/backup-flags.ts";
+import { isRemote, locationFlag } from "#agent/backup/backup-flags.ts";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
 import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
@@ -44,7 +44,7 @@ export const restore = defineCommand({
       time: withoutVariable(text("go back to this moment; required without --revision", "", "TIME|latest")),
       revision: REVISION_FLAG,
       "backup-from": withoutVariable(
-        destinationFlag(
+        locationFlag(
           "where the machines find the backups; defaults to their own QUORATE_BACKUP_TO or --backup-to",
         ),
       ),

@@ -1,7 +1,7 @@
 /** A real S3 server as a destination, and a member's failed backups. test/e2e/agent/recovery restores backups. */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -9,6 +9,8 @@ import { openDestination } from "#agent/backup/backup-store.ts";
 import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import { awaitFindings, expectExit } from "#test/support/lab/fleet/operator.ts";
 import { waitForReport, withAgentAndNode } from "#test/support/lab/fleet/under-join.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -99,4 +101,18 @@ test("a node's failed backup shows in the report without its path, and a full da
   });
   await node.program.stop("SIGTERM");
   expect(readdirSync(to)).toContainEqual(expect.stringMatching(/^cluster-.*-g1-r1-.*\.backup$/));
+});
+
+test("a member with data starts although --backup-to only looks like a destination, and status fails", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const cluster = await Fleet.open(lab, etcd, 1, { tls: "none" });
+  const [a] = await cluster.found("a");
+  await cluster.put(a, "key", "kept");
+  const to = `${cluster.backups}  # hourly`;
+  await a.restart({ env: { QUORATE_BACKUP_TO: to } });
+  await awaitFindings(cluster, ["backup_failed"]);
+  for (const command of ["status", "backup now"])
+    expectExit(await cluster.operate(command), 1, /the comment would be part of the name/);
+  expect(await cluster.get(a, "key")).toBe("kept");
+  expect(existsSync(to)).toBe(false);
 });

@@ -95,10 +95,12 @@ test("every flag with a choice of words reads upper case like lower case, or lea
   expect(listNames(misread)).toEqual([]);
 });
 
-test("passwords, commands and the prefixes of keys keep every character", () => {
+test("passwords, commands, the prefixes of keys and the places of existing backups keep every character", () => {
   const text = " a #b\r";
   expect(listNames(settings.filter((setting) => readFlag(setting, text) === text))).toEqual([
     "auth-jwt-token",
+    "backup-from",
+    "delete-backups",
     "discovery-password",
     "exec",
     "from-cluster",

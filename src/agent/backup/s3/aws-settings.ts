@@ -1,10 +1,11 @@
 /** Reads the settings that the AWS CLI would use, because the S3 library ignores some of them and ranks others differently. */
-import { accessSync, constants, existsSync, readFileSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { loadSharedConfigFiles } from "@smithy/core/config";
 import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { parsePemCertificate } from "#net/pki/key-pair.ts";
+import { parseAwsFile, type AwsSection as Section } from "./aws-file.ts";
 
 export interface AwsSettings {
   /** The config file and the credentials file, which need not exist. */
@@ -21,8 +22,6 @@ export interface AwsSettings {
   readonly keys: { accessKeyId: string; secretAccessKey: string; sessionToken?: string } | undefined;
 }
 
-type Section = Readonly<Record<string, string | undefined>>;
-
 /** A value, and its origin for an error message. */
 type Setting = readonly [value: string | undefined, source: string];
 
@@ -35,23 +34,23 @@ export async function readAwsSettings(env: Section): Promise<AwsSettings> {
     locateFile(env, "AWS_CONFIG_FILE", "config"),
     locateFile(env, "AWS_SHARED_CREDENTIALS_FILE", "credentials"),
   ] as const;
-  const { configFile, credentialsFile } = await loadSharedConfigFiles({
-    configFilepath: files[0],
-    filepath: files[1],
-    ignoreCache: true,
-  });
+  const [config, credentials] = [readSections(files[0]), readSections(files[1])];
   const profile = env["AWS_PROFILE"] || env["AWS_DEFAULT_PROFILE"] || "default";
-  if (profile !== "default" && !(profile in configFile) && !(profile in credentialsFile))
+  const named = config.get(`profile ${profile}`);
+  if (profile !== "default" && named === undefined && !credentials.has(profile))
     throw createSettingError(
       `the AWS profile ${JSON.stringify(profile)} is in neither ${files.join(" nor ")}`,
       "check AWS_PROFILE and AWS_CONFIG_FILE",
     );
-  const section: Section = { ...configFile[profile], ...credentialsFile[profile] };
+  const unnamed = profile === "default" ? config.get(profile) : undefined;
+  const section: Section = { ...unnamed, ...named, ...credentials.get(profile) };
+  const keys = readKeys(env);
+  if (keys === undefined) await checkCredentials(files, profile, section);
   const fromVariable = (name: string): Setting => [env[name], name];
   const fromProfile = (name: string): Setting => [section[name], `${name} in the profile ${profile}`];
 
   const services = section["services"];
-  const servicesSection = services === undefined ? {} : configFile[`services.${services}`];
+  const servicesSection = services === undefined ? {} : config.get(`services ${services}`);
   if (servicesSection === undefined)
     throw createSettingError(
       `the profile ${profile} names [services ${services}], which is not in ${files[0]}`,
@@ -85,8 +84,38 @@ export async function readAwsSettings(env: Section): Promise<AwsSettings> {
     ca: readBundle(
       findFirst(fromVariable("AWS_CA_BUNDLE"), fromProfile("ca_bundle"), fromVariable("REQUESTS_CA_BUNDLE")),
     ),
-    keys: readKeys(env),
+    keys,
   };
+}
+
+function readSections(file: string): ReadonlyMap<string, Section> {
+  // The AWS CLI ignores anything else than a regular file, such as /dev/null.
+  const isFile = existsSync(file) && statSync(file).isFile();
+  return parseAwsFile(file, isFile ? readFileSync(file, "utf8") : "");
+}
+
+/** The library finds the credentials by itself. If it overlooked them, it would use the machine's role instead. */
+async function checkCredentials(
+  files: AwsSettings["files"],
+  profile: string,
+  section: Section,
+): Promise<void> {
+  const { configFile, credentialsFile } = await loadSharedConfigFiles({
+    configFilepath: files[0],
+    filepath: files[1],
+    ignoreCache: true,
+  });
+  const seen: Section = { ...configFile[profile], ...credentialsFile[profile] };
+  const missed = Object.keys(section).find(
+    (name) =>
+      /^(?:aws_|credential_|sso_|role_|source_profile|web_identity_|external_id)/.test(name) &&
+      seen[name] !== section[name],
+  );
+  if (missed !== undefined)
+    throw createSettingError(
+      `the S3 library cannot read ${missed} of the profile ${profile} in ${files.join(" or ")}`,
+      `write "${missed} = VALUE" in lower case and without indentation, in a profile whose name has no spaces`,
+    );
 }
 
 function findFirst(...settings: Setting[]): Setting {
@@ -99,7 +128,11 @@ function findFirst(...settings: Setting[]): Setting {
  */
 function locateFile(env: Section, variable: string, name: string): string {
   const home = env["HOME"] || homedir();
-  const given = env[variable];
+  // systemd expands nothing in an environment file, but the AWS CLI does.
+  const given = env[variable]?.replaceAll(
+    /\$(?:(\w+)|\{(\w+)\})/g,
+    (all, bare?: string, braced = "") => env[bare ?? braced] ?? all,
+  );
   const file = given ? given.replace(/^~(?=\/)/, () => home) : join(home, ".aws", name);
   try {
     if (given || existsSync(file)) accessSync(file, constants.R_OK);

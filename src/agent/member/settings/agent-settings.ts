@@ -56,6 +56,8 @@ export interface MemberSettings extends Pick<NodeConfig, (typeof MEMBER_FIELDS)[
 export interface BackupSettings {
   /** A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. Empty without backups. */
   readonly to: string;
+  /** Set if `to` only looks like a destination. Every backup then fails with this text. */
+  readonly mistake?: string | undefined;
   readonly intervalMs: number;
   /** 0 without continuous backup. */
   readonly pieceIntervalMs: number;

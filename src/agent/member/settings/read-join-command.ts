@@ -1,6 +1,6 @@
 /** Combines the flags of `quorate join` with the settings of the command that it wraps. */
 import { existsSync } from "node:fs";
-import { NO_BACKUPS } from "#agent/backup/backup-flags.ts";
+import { describeMistake, NO_BACKUPS } from "#agent/backup/backup-flags.ts";
 import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { checkUrlKinds, PREVIOUS_JOIN_URL_VARIABLE } from "#discovery-api/signed/secret-flags.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
@@ -54,7 +54,8 @@ export function readJoinCommand(
   const etcd = wrapped.supply({ name: flags.values.name, "data-dir": flags.values.dataDir });
   // A machine with data leaves this error to its member. The agent then stays, so that `quorate restart` can show the
   // error, and can restart the machine once it is corrected.
-  if (etcd.spaceError && !existsSync(getDataPaths(etcd.config).snapshots)) throw etcd.spaceError;
+  const hasData = existsSync(getDataPaths(etcd.config).snapshots);
+  if (etcd.spaceError && !hasData) throw etcd.spaceError;
   const inherited = Object.entries(mergeFlagGroups(JOIN_FLAGS)).filter(
     ([name]) => etcd.agentFlags.has(name) && !flags.given.has(name),
   );
@@ -78,8 +79,10 @@ export function readJoinCommand(
   const { secretFile } = values;
   const previousJoinUrl = environment[PREVIOUS_JOIN_URL_VARIABLE] || undefined;
   const hasPort = flags.given.has("agent-port") || etcd.agentFlags.has("agent-port");
-  const declinesBackups = values.backupTo === NO_BACKUPS;
-  const backupTo = declinesBackups ? "" : values.backupTo;
+  const declinesBackups = values.backupTo.location === NO_BACKUPS;
+  const backupTo = declinesBackups ? "" : values.backupTo.location;
+  const backupMistake = describeMistake(values.backupTo);
+  if (backupMistake !== undefined && !hasData) throw new UsageError(backupMistake);
   const member = toMemberSettings(config);
   const settings: AgentSettings = {
     member,
@@ -106,6 +109,7 @@ export function readJoinCommand(
     shared: listSharedSettings(etcd, values),
     backup: {
       to: backupTo,
+      mistake: backupMistake,
       intervalMs: values.backupInterval,
       pieceIntervalMs: values.backupPieceInterval,
       keep: values.backupKeep,

@@ -18,7 +18,8 @@ const OWN_SETTINGS =
  * leaves out the flags that quorate does not know, because they could hold anything.
  */
 export function listSharedSettings(etcd: EtcdCommand, values: JoinValues): Readonly<Record<string, string>> {
-  const { backupTo, backupKeep, maintenanceWindow } = values;
+  const { backupKeep, maintenanceWindow } = values;
+  const backupTo = values.backupTo.location;
   const own = {
     "replace-after": formatDuration(values.replaceAfter),
     // A directory belongs to its machine, so its path may differ.

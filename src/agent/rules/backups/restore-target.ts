@@ -381,3 +381,21 @@ export function chooseListed(
     advice: `choose with ${advice.join(", or ")}; or delete the other cluster's backups, whose names have its generation after "-g"`,
   });
 }
+
+/**
+ * Like `explainShortfall`, for a command that shows no plan. Its exit code may be all that anybody looks at.
+ * @param flag The command's flag for a time.
+ * @throws RefusedError backup_damaged if pieces are damaged or missing.
+ */
+export function checkShortfall(
+  backup: ListedBackup,
+  listed: readonly ListedBackup[],
+  target: RestoreTarget,
+  flag: string,
+): string | undefined {
+  const shortfall = explainShortfall(backup, listed, target);
+  if (shortfall === undefined || backup.reach?.problem === undefined) return shortfall;
+  throw new RefusedError("backup_damaged", shortfall, {
+    advice: `to open what is left, use ${formatTarget(toExactTarget(backup), flag)} instead`,
+  });
+}

@@ -1,6 +1,6 @@
 /** The flags of `quorate adopt`. */
 
-import { destinationFlag } from "#agent/backup/backup-flags.ts";
+import { locationFlag } from "#agent/backup/backup-flags.ts";
 import { ACCESS_FLAGS } from "#agent/member/cluster-access.ts";
 import { AGENT_FLAGS, PEER_TLS_FLAGS } from "#cli/support/open-agents.ts";
 import { SERVICE_FLAGS, SETTING_FLAGS } from "#cli/support/service-flags.ts";
@@ -29,7 +29,7 @@ export const ADOPT_FLAGS = {
   "Replacing the secret": {
     finish: withoutVariable(boolean("delete the previous token, once no machine has its secret")),
     "delete-backups": withoutVariable(
-      destinationFlag(
+      locationFlag(
         "with --finish, delete the previous secret's backups in this directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH",
       ),
     ),

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { destinationFlag, isRemote } from "#agent/backup/backup-flags.ts";
+import { adviseOnLocation, destinationFlag, isRemote, locationFlag } from "#agent/backup/backup-flags.ts";
 import { type BackupFormat, createEncryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
 import { BackupStore, openDestination } from "#agent/backup/backup-store.ts";
 import { NO_CLUSTER } from "#agent/rules/backups/backup-info.ts";
@@ -10,7 +10,7 @@ import { retentionFlag } from "#agent/rules/backups/retention-flag.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { checkSpelling, listUnsetVariables } from "#cli/support/misspelt-variables.ts";
-import { prepareOutput } from "#cli/support/prepare-output.ts";
+import { checkLocalFile, prepareOutput } from "#cli/support/prepare-output.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
 import { CONVERTED_NOTE } from "#discovery/registry/copy/copy-registry.ts";
@@ -20,7 +20,7 @@ import { backUpSqlite, INDEX_JUMP } from "#discovery/registry/sqlite/sqlite-back
 import { readSecretFile } from "#discovery-api/client/signed/read-secret-file.ts";
 import { SECRET_VARIABLE } from "#discovery-api/signed/secret-flags.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
-import { getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
+import { getErrorMessage, hasCode, RefusedError, toProblem, UsageError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { type FlagValues, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
@@ -37,7 +37,7 @@ const FLAGS = {
     keep: withoutVariable(retentionFlag("24")),
     // This flag selects what the command does, so it must not default to QUORATE_BACKUP_TO, which is for a cluster.
     "backup-from": withoutVariable(
-      destinationFlag("directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH to read backups from"),
+      locationFlag("directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH to read backups from"),
     ),
     time: withoutVariable(text("time of the backup to fetch, as listed; defaults to the newest", "", "TIME")),
     "secret-file": text(
@@ -66,7 +66,7 @@ With --to, the backup goes to a directory, a bucket or a remote of rclone instea
 put a secret of 64 hex digits in --secret-file. That secret is only optional for a directory.
 
 With --backup-from, the command lists the backups in such a location. If you add FILE, which
-must not exist yet, it fetches the newest intact one.
+must not exist yet, it fetches the newest one.
 
 To restore the registry, stop the service and run \`quorate registry copy --from FILE --to DIR|URL\`.
 `;
@@ -94,6 +94,7 @@ export const registryBackup = defineCommand({
     if (from !== "") print(await readBackups(values, file));
     else if (to !== "") print(await storeRegistry(values, given));
     else if (file !== undefined) {
+      checkLocalFile(file);
       const { counts, record } = await saveRegistry(values, given, file);
       await record();
       print(`Registry saved at ${file}: ${counts}`);
@@ -108,7 +109,7 @@ export const registryBackup = defineCommand({
 const print = (lines: string): unknown => process.stdout.write(`${lines}\n`);
 
 /**
- * Lists the backups, or writes the newest intact one to `file` if that is given.
+ * Lists the backups, or writes the newest one to `file` if that is given.
  * @returns the text to print.
  * @throws RefusedError target_not_empty, backup_missing; BackupError.
  */
@@ -118,7 +119,8 @@ async function readBackups({ backupFrom: from, secretFile, time }: Values, file?
   const store = new BackupStore(await openDestination(from), format);
   const all = await store.list();
   const backups = all.filter((each) => time === "" || formatTime(each.time) === time);
-  if (backups.length === 0)
+  const [newest] = backups;
+  if (newest === undefined)
     throw new RefusedError(
       "backup_missing",
       `${from} has no backup of the registry${time && ` from ${time}`}`,
@@ -126,15 +128,27 @@ async function readBackups({ backupFrom: from, secretFile, time }: Values, file?
         advice:
           all.length > 0
             ? "omit --time and FILE to list the times"
-            : "check the location and the secret; for a cluster's backups, use `quorate backup`",
+            : adviseOnLocation(
+                from,
+                "check the location and the secret; for a cluster's backups, use `quorate backup`",
+              ),
       },
     );
   if (file === undefined) {
     const rows = backups.map((each) => [formatTime(each.time), formatHumanBytes(each.bytes)]);
     return alignColumns([["TIME", "SIZE"], ...rows]).join("\n");
   }
-  const taken = await store.fetch(backups, file, (problem) => printNote(`warning: ${problem}`));
-  return `Backup of ${formatTime(taken.time)} saved at ${file}`;
+  try {
+    await store.download(newest.name, file);
+  } catch (cause) {
+    if (!hasCode(cause, "backup_damaged")) throw cause;
+    const older = await store.findIntact(all.filter((each) => each.time < newest.time));
+    const advice = older
+      ? `for the newest intact backup before it, use --time ${formatTime(older.time)}`
+      : "no older backup is intact";
+    throw new RefusedError("backup_damaged", toProblem(cause).problem, { advice, cause });
+  }
+  return `Backup of ${formatTime(newest.time)} saved at ${file}`;
 }
 
 /**

@@ -1,4 +1,5 @@
-/** Reads a file of variables as systemd does. Source: systemd.exec(5), `EnvironmentFile=`. */
+/** Reads a file of variables, and finds the lines that systemd reads differently than people expect. */
+import { parseEnvironmentFile } from "#lib/files/environment-file.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { unknownValue } from "./unknown-value.ts";
@@ -8,12 +9,6 @@ export interface EnvironmentFile {
   readonly findings: readonly Finding[];
 }
 
-/** Quotes are special only at the start of a value and after another quoted part. */
-const QUOTED = /[ \t]*(?:'([^']*)'?|"((?:[^"\\]|\\.)*)"?)/gs;
-const ENTRY = new RegExp(
-  String.raw`(?<comment>[#;].*?(?=[\r\n]|$))|(?<key>\S[^=\r\n]*)(?:=(?<quoted>(?:${QUOTED.source})*)[ \t]*(?<bare>(?:[^\\\r\n]|\\.?)*))?`,
-  "gs",
-);
 const EXPANSION = /\$[\w{(]|`/;
 
 /**
@@ -32,11 +27,11 @@ export function readEnvironmentFile(path: string, text: string, isReadByUnit: bo
       ),
     );
   let hasExport = false;
-  for (const { groups = {}, index } of text.matchAll(ENTRY)) {
-    const { comment, key = "", quoted = "", bare } = groups;
+  for (const entry of parseEnvironmentFile(text, isReadByUnit)) {
+    const { index } = entry;
     const line = (): string => `line ${text.slice(0, index).split("\n").length} of ${path}`;
-    if (comment !== undefined) {
-      if (comment.endsWith("\\") && /^\n\s*\w/.test(text.slice(index + comment.length)))
+    if (entry.type === "comment") {
+      if (entry.text.endsWith("\\") && /^\n\s*\w/.test(text.slice(index + entry.text.length)))
         findings.push(
           unchecked(
             "comment_continued",
@@ -46,9 +41,8 @@ export function readEnvironmentFile(path: string, text: string, isReadByUnit: bo
         );
       continue;
     }
-    const name = isReadByUnit ? key.trim() : key.trim().replace(/^export\s+/, "");
-    hasExport ||= name !== key.trim();
-    if (bare === undefined || !/^[a-z_]\w*$/i.test(name)) {
+    const { name } = entry;
+    if (entry.type === "ignored") {
       // Guides often keep headings such as [Member], which do no harm.
       if (!/^\[.*\]$/.test(name))
         findings.push(
@@ -60,7 +54,8 @@ export function readEnvironmentFile(path: string, text: string, isReadByUnit: bo
         );
       continue;
     }
-    const value = unquote(quoted) + bare.replaceAll(/\\(.?)|[ \t]+$/gs, unescape);
+    const { value, bare, isExported } = entry;
+    hasExport ||= isExported;
     variables[name] = value;
     if (!name.startsWith("ETCD_") || name.includes("PASSWORD")) continue;
     const becomes = `${line()} sets ${name} to ${JSON.stringify(value)}`;
@@ -88,13 +83,4 @@ export function readEnvironmentFile(path: string, text: string, isReadByUnit: bo
       ),
     );
   return { variables, findings };
-}
-
-const unescape = (_all: string, escaped = ""): string => (/[\r\n]/.test(escaped) ? "" : escaped);
-
-function unquote(parts: string): string {
-  return parts.replaceAll(
-    QUOTED,
-    (_all, single?: string, double: string = "") => single ?? double.replaceAll(/\\(["\\`$\n])/g, unescape),
-  );
 }

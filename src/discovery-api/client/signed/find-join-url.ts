@@ -1,11 +1,11 @@
 /** Finds the join URL for an operator's command. `quorate join` has its own order, which includes etcd's settings. */
 import { readFileSync } from "node:fs";
-import { parseEnv } from "node:util";
 import {
   JOIN_URL_VARIABLE,
   MEMBER_ENV_FILE,
   PREVIOUS_JOIN_URL_VARIABLE,
 } from "#discovery-api/signed/secret-flags.ts";
+import { parseEnvironmentFile } from "#lib/files/environment-file.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { requireJoinUrl } from "./join-url.ts";
 import { readSecretFile } from "./read-secret-file.ts";
@@ -63,9 +63,18 @@ function findInUnit(unit: Environment): string | undefined {
 function readUnit(environment: Environment, unitFile: string): Environment {
   if (environment[JOIN_URL_VARIABLE] === "") return {};
   try {
-    return parseEnv(readFileSync(unitFile, "utf8"));
+    const text = readFileSync(unitFile, "utf8");
+    const unit = readVariables(text, true);
+    // systemd ignores lines with `export`, so they only count if the member must have been started by a shell.
+    const hasJoinUrl = unit[JOIN_URL_VARIABLE] || unit["QUORATE_SECRET_FILE"] || unit["ETCD_DISCOVERY"];
+    return hasJoinUrl ? unit : readVariables(text, false);
   } catch {
     // Most machines have no such file, and on the others only root may read it.
     return {};
   }
+}
+
+function readVariables(text: string, isReadByUnit: boolean): Environment {
+  const variables = parseEnvironmentFile(text, isReadByUnit).filter((entry) => entry.type === "variable");
+  return Object.fromEntries(variables.map(({ name, value }) => [name, value]));
 }

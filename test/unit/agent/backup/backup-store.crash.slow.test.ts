@@ -73,7 +73,8 @@ test("a fetched backup is complete or absent, wherever the command crashes", asy
     storage: createFolderStorage(folder),
     model: () => allowed,
     async run() {
-      await store.fetch(await store.list(), join(folder, "snapshot.db"), () => undefined);
+      const [newest] = await store.list();
+      await store.download(newest?.name ?? "", join(folder, "snapshot.db"));
       allowed = ["7"];
     },
     crashed: {

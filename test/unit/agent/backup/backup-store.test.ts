@@ -69,7 +69,7 @@ test("a destination's error reaches a terminal without its escape sequences", as
   await expect(save(info(1))).rejects.toThrow("cannot store a backup: memory: \\u001b[2Jdenied");
 });
 
-test("fetching skips a truncated backup, and an old backup under a newer name", async () => {
+test("a truncated backup is damaged, and so is an old backup under a newer name", async () => {
   const { files, store, save } = open();
   const first = await save(info(1));
   const second = await save(info(2));
@@ -77,12 +77,11 @@ test("fetching skips a truncated backup, and an old backup under a newer name", 
   files.set(third, files.get(third)?.subarray(0, -1) ?? Buffer.of());
   files.set(second, files.get(first) ?? Buffer.of());
   const file = join(createTemporaryFolder(), "snapshot.db");
-  const problems = [] as string[];
-  expect(await store.fetch(await store.list(), file, (text) => problems.push(text))).toMatchObject(info(1));
+  for (const name of [third, second])
+    await expect(store.download(name, file)).rejects.toThrow(`${name} is damaged`);
+  expect(await store.findIntact(await store.list())).toMatchObject(info(1));
+  await store.download(first, file);
   expect(readFileSync(file, "utf8")).toBe("secret data 1");
-  expect(problems).toEqual(
-    [third, second].map((name) => expect.stringContaining(`${name} is damaged`) as string),
-  );
 });
 
 test("fetching leaves no file if the destination fails, or has no intact backup", async () => {
@@ -91,11 +90,13 @@ test("fetching leaves no file if the destination fails, or has no intact backup"
   const second = await save(info(2));
   const listed = await store.list();
   const folder = createTemporaryFolder();
-  const fetch = (): Promise<unknown> => store.fetch(listed, join(folder, "snapshot.db"), () => undefined);
+  const fetch = (): Promise<unknown> => store.download(second, join(folder, "snapshot.db"));
   files.delete(second);
   await expect(fetch()).rejects.toMatchObject({ code: "backup_failed" });
+  await expect(store.findIntact(listed)).rejects.toMatchObject({ code: "backup_failed" });
   for (const name of [first, second]) files.set(name, Buffer.alloc(100));
-  await expect(fetch()).rejects.toMatchObject({ code: "backup_missing" });
+  await expect(fetch()).rejects.toMatchObject({ code: "backup_damaged" });
+  expect(await store.findIntact(listed)).toBeUndefined();
   expect(readdirSync(folder)).toEqual([]);
 });
 
@@ -112,7 +113,8 @@ test("a stored backup stays readable, even if its name has no position in the lo
     Buffer.from("KL5dCuqEi7a0ilM9tt0GytgzQo8bRMzh3oX3Z0jNDRpuOlD6gbLkdnezCnW2DIOP2aiFMLqCUrok1twB", "base64"),
   );
   const file = join(createTemporaryFolder(), "snapshot.db");
-  expect(await store.fetch(await store.list(), file, () => undefined)).toMatchObject({
+  const [listed] = await store.list();
+  expect(await store.download(listed?.name ?? "", file)).toMatchObject({
     ...info(7),
     lastEntry: { term: 0, index: 0 },
   });

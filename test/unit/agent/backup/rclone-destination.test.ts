@@ -11,7 +11,7 @@ import { getErrorMessage } from "#lib/errors.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 
 const parse = (location: string): string =>
-  parseFlags({ Backups: BACKUP_FLAGS }, [`--backup-to=${location}`], {}).values.backupTo;
+  parseFlags({ Backups: BACKUP_FLAGS }, [`--backup-to=${location}`], {}).values.backupTo.location;
 
 /** Replaces rclone with a shell script, or makes it missing. */
 function fakeRclone(script?: string): Rclone {

@@ -1,6 +1,6 @@
 /** `quorate backup list` and `fetch`, and the flags for backups. */
 
-import { existsSync, truncateSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { createEncryptedFormat, deriveBackupKeys, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
@@ -17,7 +17,7 @@ import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 
 const makeJoinUrl = (key: TokenKey): string => formatJoinUrl("http://127.0.0.1:1", key);
 
-test("quorate backup lists a cluster's backups, skips a damaged one, and fetches a moment or a revision", async () => {
+test("quorate backup lists a cluster's backups, fails on a damaged one, and fetches a moment or a revision", async () => {
   const folder = createTemporaryFolder();
   const key = new TokenKey();
   const stored = new StoredChains(await openDestination(folder), deriveBackupKeys(key));
@@ -39,7 +39,13 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   const leftByKill = join(folder, "tmp12345678-tmp12345678-latest.db");
   writeFileSync(leftByKill, "dat");
   const listed = await backup("list");
-  const fetched = await backup("fetch", latest);
+  const withGap = await backup("fetch", latest);
+  const damaged = await backup("fetch", "--time=2026-01-31T08:00:10Z", latest);
+  expect([withGap.code, damaged.code]).toEqual([1, 1]);
+  expect(withGap.stderr).toMatch(/13 to 14 are missing.*use --revision 12/s);
+  expect(damaged.stderr).toMatch(/is damaged.*saved nothing.*use --revision 9/s);
+  expect(readdirSync(folder).filter((name) => name.endsWith(".db"))).toEqual([]);
+  const fetched = await backup("fetch", "--revision=9", latest);
   const foreign = await backup("fetch", "--join-url", makeJoinUrl(new TokenKey()), none);
   const early = await backup("fetch", "--time=2026-01-01T00:00Z", none);
   await backup("fetch", "--time=2026-01-31T08:00:05Z", byTime);
@@ -97,11 +103,19 @@ test.for([
   ["backup fetch --backup-from backups", "FILE is missing"],
   ["registry backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
   ["backup list --backup-from backups --machine a", "cannot be used together"],
+  ["registry backup --to none", "would be a folder on this machine"],
+  ["registry backup --to nas:/srv", "write rclone:REMOTE:PATH"],
+  ["registry backup rclone:nas:registry.db", "does not look like a file on this machine"],
+  [
+    "backup fetch nas:saved.db --backup-from backups --join-url JOIN_URL",
+    "does not look like a file on this machine",
+  ],
+  ["join --backup-to off --join-url JOIN_URL --dry-run", "--backup-to none` turns backups off"],
   ["join --backup-piece-interval 0s", "expected a duration from 1s to 10m, or off"],
   ["join --backup-to s3://backups/./c", 'a prefix without "."'],
   ["join --backup-to backups --discovery http://127.0.0.1:1/a -- etcd", "--backup-to needs a join URL"],
 ] as const)("quorate %s is bad usage", async ([words, message]) => {
-  const { code, stderr } = await runHere(words.split(" "));
+  const { code, stderr } = await runHere(words.replace("JOIN_URL", makeJoinUrl(new TokenKey())).split(" "));
   expect(stderr).toContain(message);
   expect(code).toBe(2);
 });
@@ -124,4 +138,38 @@ test("a join URL in the environment, even a damaged one, does not hide the regis
       /^TIME +SIZE\n2026-01-01/,
     );
   }
+});
+
+test("--backup-from reads misplaced backups, and says what is wrong with such a name if it has none", async () => {
+  const folder = join(createTemporaryFolder(), "backups  # hourly");
+  const key = new TokenKey();
+  const list = () => runHere(["backup", "list", "--backup-from", folder, "--join-url", makeJoinUrl(key)]);
+  expect((await list()).stderr).toContain("the comment would be part of the name");
+  await new StoredChains(await openDestination(folder), deriveBackupKeys(key)).addBackup(1);
+  expect((await list()).stdout).toContain("2026-01-31T08:00:01Z");
+});
+
+test("quorate registry backup fails if the newest backup is damaged, and names the time that works", async () => {
+  const secret = "ab".repeat(32);
+  vi.stubEnv("QUORATE_SECRET", secret);
+  const folder = createTemporaryFolder();
+  const store = new BackupStore(
+    await openDestination(folder),
+    createEncryptedFormat(new TokenKey(secret), "discovery"),
+  );
+  for (const day of [1, 2, 3]) {
+    const name = await store.save(
+      { ...NO_CLUSTER, time: Date.UTC(2026, 0, day) },
+      [Buffer.from("registry")],
+      3,
+    );
+    if (day > 1) truncateSync(join(folder, name), 50);
+  }
+  const file = join(folder, "registry.db");
+  const fetch = (...flags: string[]) =>
+    runHere(["registry", "backup", "--backup-from", folder, ...flags, file]);
+  const { code, stderr } = await fetch();
+  expect([code, existsSync(file)]).toEqual([1, false]);
+  expect(stderr).toContain("use --time 2026-01-01T00:00:00Z");
+  expect((await fetch("--time", "2026-01-01T00:00:00Z")).code).toBe(0);
 });

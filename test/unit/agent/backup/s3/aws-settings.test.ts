@@ -32,9 +32,12 @@ endpoint_url = s3.test:9000
 ca_bundle = /absent.pem
 `;
 
-function read(variables: Readonly<Record<string, string>>): Promise<AwsSettings> {
+function read(
+  variables: Readonly<Record<string, string>>,
+  config: string | Buffer = CONFIG,
+): Promise<AwsSettings> {
   const home = createTemporaryFolder();
-  writeFileSync(join(home, "config"), CONFIG);
+  writeFileSync(join(home, "config"), config);
   return readAwsSettings({ HOME: home, AWS_CONFIG_FILE: "~/config", ...variables });
 }
 
@@ -73,4 +76,38 @@ test.for([
   [{ AWS_CONFIG_FILE: "/dev/null/config" }, /cannot read \/dev\/null\/config \(AWS_CONFIG_FILE\)/],
 ] as const)("the AWS variables %j are rejected with their name and value", async ([variables, message]) => {
   await expect(read(variables)).rejects.toThrow(message);
+});
+
+const URL = "https://s3.test:9000";
+
+test.for([
+  `[default]\nendpoint_url: ${URL}`,
+  `[default]\nENDPOINT_URL = ${URL}`,
+  `\ufeff[default] old\r\nendpoint_url=${URL} # MinIO\r\n`,
+  `[default]\rendpoint_url = ${URL}\r`,
+  `[DEFAULT]\nendpoint_url = ${URL}\n[default]`,
+  `[profile  "default"]\nendpoint_url = ${URL}`,
+  `[default]\n  s3 =\n    addressing_style = path\n  endpoint_url = ${URL}`,
+  `[default]\nServices: my s3\n[services 'my s3']\nS3:\n  endpoint_url = ${URL}`,
+])("the AWS config %j has an endpoint", async (config) => {
+  expect(await read({}, config)).toMatchObject({ endpoint: URL });
+});
+
+test("a variable in the path of an AWS file is expanded", async () => {
+  expect(await read({ AWS_CONFIG_FILE: "$HOME/config" })).toMatchObject({ region: "eu-west-1" });
+});
+
+test.for([
+  [`endpoint_url = ${URL}`, "line 1 of"],
+  ["[default]\nendpoint_url s3.test", "line 2 of"],
+  [Buffer.from(`\ufeff[default]\nendpoint_url = ${URL}`, "utf16le"), "UTF-8"],
+  ["[default]\nAWS_ACCESS_KEY_ID = a", 'write "aws_access_key_id = VALUE"'],
+  ["[default]\nrole_arn: a", 'write "role_arn = VALUE"'],
+] as const)("an AWS config that would be misread is rejected (%#)", async ([config, message]) => {
+  await expect(read({}, config)).rejects.toThrow(message);
+});
+
+test("an ordinary profile with keys is left to the S3 library", async () => {
+  const config = "[default]\naws_access_key_id=a # old\naws_secret_access_key = b:c=";
+  expect(await read({}, config)).toMatchObject({ keys: undefined });
 });

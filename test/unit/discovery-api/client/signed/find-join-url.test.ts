@@ -45,3 +45,17 @@ test("a --secret-file without a join URL is rejected without being quoted, and n
   const find = () => findJoinUrl({ secretFile: writeFile("hush") }, { QUORATE_JOIN_URL: JOIN_URL });
   expect(find).toThrow(/^the join URL is damaged(?!.*hush)/);
 });
+
+test.for([
+  "QUORATE_JOIN_URL=un\\\nit\n",
+  "QUORATE_JOIN_URL=unit\r\n; QUORATE_JOIN_URL=old\r\n",
+  "QUORATE_JOIN_URL=unit\nexport QUORATE_JOIN_URL=old\n",
+  "QUORATE_JOIN_URL=unit\nETCD_CORS=a \\\nQUORATE_JOIN_URL=part\n",
+  "export QUORATE_JOIN_URL='unit'\n",
+])("the packaged unit's settings %j give the join URL that the member has", (text) => {
+  expect(findJoinUrl({}, {}, writeFile(text))).toBe("unit");
+});
+
+test("a comment after the join URL is part of it, as it is for the member", () => {
+  expect(findJoinUrl({}, {}, writeFile("QUORATE_JOIN_URL=unit # old\n"))).toBe("unit # old");
+});
