@@ -41,7 +41,7 @@ export async function openTestRegistry(
   zoneSettings?: string,
 ): Promise<Registry> {
   if (STORE === "sqlite") {
-    const { openSqliteRegistry } = await import("#discovery/registry/sqlite/sqlite-registry.ts");
+    const { openSqliteRegistry } = await import("#discovery/registry/sqlite/open-sqlite.ts");
     const store = await openSqliteRegistry(join(folder, "registry.db"), logger);
     await store.startJournal(zoneSettings);
     intercept.sqlite?.(store);

@@ -11,8 +11,8 @@ import { describeFrontEnd, FrontEnds } from "./front-ends.ts";
 import { describePause, setPaused } from "./pause-tokens.ts";
 import type { Registry } from "./registry.ts";
 import { openBackupSocket } from "./sqlite/backup-socket.ts";
+import { openSqliteRegistry } from "./sqlite/open-sqlite.ts";
 import { isBackup, unpackServiceFiles } from "./sqlite/service-files.ts";
-import { openSqliteRegistry } from "./sqlite/sqlite-registry.ts";
 
 export interface OpenedRegistry {
   readonly registry: Registry;

@@ -16,7 +16,11 @@ export async function reopenTokens(store: string | EtcdStoreOptions, hash?: stri
   if (typeof store !== "string") {
     const keyspace = await connectStore(store, silentLogger, "write");
     const registry = await EtcdRegistry.open({ keyspace, prefix: store.prefix });
-    return setPaused(registry, false, hash).finally(() => registry.close());
+    try {
+      return await setPaused(registry, false, hash);
+    } finally {
+      await registry.close();
+    }
   }
   const count = await askService(store, `reopen ${hash ?? "all"}`, /^reopened (\d+)$/);
   if (count !== undefined) return Number(count);

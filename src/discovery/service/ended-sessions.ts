@@ -1,5 +1,7 @@
 /** Keeps the console's sessions that were signed out until they would expire, so that a copy of the cookie is useless. */
+
 import { hash } from "node:crypto";
+import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { Registry } from "../registry/registry.ts";
 import { ENDED_SESSIONS } from "../rules/activity.ts";
@@ -21,16 +23,16 @@ export class EndedSessions {
     });
   }
 
-  /** While the store is down, this goes by the last read. The console must show the outage, and can change nothing then. */
-  async has(cookie: string): Promise<boolean> {
-    this.#stored = await this.#read().catch(() => this.#stored);
+  /** @param mayBeStale Goes by the last read while the store is down, so that the console can show the outage. */
+  async has(cookie: string, mayBeStale: boolean): Promise<boolean> {
+    try {
+      this.#registry.checkReady();
+      this.#stored = await this.#registry.readRecord(ENDED_SESSIONS);
+    } catch (error) {
+      if (!mayBeStale || !(error instanceof EnvironmentError)) throw error;
+    }
     const wanted = hashCookie(cookie);
     return listSessions(this.#stored).some(([each]) => each === wanted);
-  }
-
-  async #read(): Promise<string | undefined> {
-    this.#registry.checkReady();
-    return await this.#registry.readRecord(ENDED_SESSIONS);
   }
 }
 

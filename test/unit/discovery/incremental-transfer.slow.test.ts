@@ -10,8 +10,8 @@ import { type CopyTarget, copyRegistry } from "#discovery/registry/copy/copy-reg
 import { EtcdLocation, EtcdTarget } from "#discovery/registry/copy/etcd-copy.ts";
 import { openSqliteSource, SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
 import { SERIAL_CYCLE } from "#discovery/registry/journal.ts";
+import { openSqliteRegistry } from "#discovery/registry/sqlite/open-sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
-import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { editMemberList, requireEditable } from "#discovery/rules/dns-token.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";

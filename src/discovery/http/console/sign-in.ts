@@ -114,7 +114,9 @@ async function findSession(
     signInLink === undefined
       ? access.checkSession(clients.getAddress(c), session.cookie, verify)
       : verify(keys);
-  return isSigned && !(await discovery.endedSessions.has(session.cookie)) ? session : undefined;
+  return isSigned && !(await discovery.endedSessions.has(session.cookie, c.req.method !== "POST"))
+    ? session
+    : undefined;
 }
 
 /** Requires a valid session, and sets the context's `caller`. */

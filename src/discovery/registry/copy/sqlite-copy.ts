@@ -10,10 +10,11 @@ import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { needsConversion } from "#migrations/sqlite-registry.ts";
 import { CONVERTED_FORMAT } from "../sqlite/migrations.ts";
+import { openSqliteRegistry } from "../sqlite/open-sqlite.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
 import { backUpSqlite, finishBackup, isRegistryInUse } from "../sqlite/sqlite-backup.ts";
 import { PartialFile, withRegistryErrors } from "../sqlite/sqlite-file.ts";
-import { openSqliteRegistry, type SqliteRegistry } from "../sqlite/sqlite-registry.ts";
+import type { SqliteRegistry } from "../sqlite/sqlite-registry.ts";
 import { type OnDamaged, type StoreChange, StoreError } from "../store.ts";
 import type { CopiedToken, CopySource, CopyTarget, RegistryPosition } from "./copy-registry.ts";
 

@@ -8,7 +8,6 @@ import { setImmediate, setTimeout } from "node:timers";
 import type Database from "better-sqlite3";
 import { LRUCache } from "lru-cache";
 import type { Logger } from "pino";
-import { planMemory } from "#discovery/config/memory-plan.ts";
 import type { Token, TokenCluster, TokenRecord, Tombstone } from "#discovery/rules/cluster.ts";
 import { getCluster, isCluster, isExpired } from "#discovery/rules/cluster-rules.ts";
 import { rejectTakenDomain } from "#discovery/rules/create-cluster.ts";
@@ -19,7 +18,6 @@ import { rejectCursor } from "#discovery/rules/rejection.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
-import { silentLogger } from "#lib/log/logger.ts";
 import { createThrottledLog, type LogLine } from "#lib/log/throttled-log.ts";
 import { ChangeListeners } from "../change-listeners.ts";
 import type { RegistryVersion } from "../journal.ts";
@@ -42,7 +40,7 @@ import {
   type StoreStats,
   toStoreChange,
 } from "../store.ts";
-import { FileGuard, openRegistryFile, toEnvironmentError, withRegistryErrors } from "./sqlite-file.ts";
+import { FileGuard, toEnvironmentError, withRegistryErrors } from "./sqlite-file.ts";
 import { SqliteJournal } from "./sqlite-journal.ts";
 import {
   createRowError,
@@ -68,32 +66,6 @@ const PROBE_BYTES = 64 * 1024;
 const SCAN_ROWS = 100;
 
 type PendingChange = StoreChange & { readonly stored: PromiseWithResolvers<void> };
-
-/**
- * Opens or creates the registry file and migrates it to the newest schema. On a full disk, an existing registry still
- * opens, because clusters depend on its DNS names. Its changes and `checkWritable` fail until there is room.
- * @throws EnvironmentError registry_in_use, registry_newer, registry_foreign, registry_not_a_database,
- *   registry_corrupt, registry_unfinished, registry_read_only, registry_unwritable, disk_full, disk_error.
- */
-export async function openSqliteRegistry(
-  path: string,
-  logger: Logger = silentLogger,
-  cacheBytes = planMemory().tokenCacheBytes,
-): Promise<SqliteRegistry> {
-  let db: Database.Database | undefined;
-  try {
-    db = await openRegistryFile(path, logger);
-    const registry = new SqliteRegistry(db, logger.child({ caller: "discovery/registry" }), cacheBytes);
-    await registry.checkWritable().catch((error: unknown) => {
-      if (!isDiskFault(error)) throw error;
-      logger.error({ error }, "the registry cannot be written, so the service only answers reads for now");
-    });
-    return registry;
-  } catch (error) {
-    db?.close();
-    throw toEnvironmentError(error, path);
-  }
-}
 
 export class SqliteRegistry implements Registry {
   readonly listeners: ChangeListeners;

@@ -47,8 +47,9 @@ async function openRegistry(site: Site, store: Store, { tokens }: RegistryFixtur
   return askRegistry(site, tokens);
 }
 
+/** Nothing was registered after the backup, so this is a move, and the waiting tokens must go on as they would have. */
 async function openBackup(site: Site, fixture: RegistryFixture): Promise<Answers> {
-  await site.runQuorate(["registry", "copy", "--from=backup.db", "--to=registry"]);
+  await site.runQuorate(["registry", "copy", "--from=backup.db", "--to=registry", "--reopen"]);
   return openRegistry(site, SQLITE, fixture);
 }
 

@@ -1,6 +1,6 @@
 /** Stores a month of invented activity and outages in a SQLite registry, for the pages with charts. */
 import { join } from "node:path";
-import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
+import { openSqliteRegistry } from "#discovery/registry/sqlite/open-sqlite.ts";
 import { HOUR_MS, HOURS_MAX, type Interval, toDurationClass } from "#discovery/rules/activity.ts";
 
 export async function storeBusyMonth(dataDir: string): Promise<void> {

@@ -1,6 +1,6 @@
 /** The pages of tokens whose clusters have been seen. The observations are put into the registry, so no member is asked. */
 import { join } from "node:path";
-import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
+import { openSqliteRegistry } from "#discovery/registry/sqlite/open-sqlite.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { Followed } from "#discovery/rules/follow/known-members.ts";
 import type { Observation } from "#discovery/rules/follow/observation.ts";

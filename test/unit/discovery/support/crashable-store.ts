@@ -6,7 +6,7 @@ import { EtcdLocation, EtcdTarget, openEtcdSource } from "#discovery/registry/co
 import { openSqliteSource, SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
+import { openSqliteRegistry } from "#discovery/registry/sqlite/open-sqlite.ts";
 import type { RangeQuery, RangeResult } from "#etcd-api/client/keyspace.ts";
 import { LAYOUT } from "#test/sim/registry/deployment.ts";
 import { Machine } from "#test/sim/registry/machine.ts";

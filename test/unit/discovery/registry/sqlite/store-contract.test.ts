@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
+import { openSqliteRegistry } from "#discovery/registry/sqlite/open-sqlite.ts";
 import { describeStoreContract } from "#test/unit/discovery/support/store-contract.ts";
 
 describeStoreContract("sqlite", async () => {
