@@ -110,7 +110,7 @@ export function parseKeys(
   onInvalid?: (error: Error) => void,
 ): readonly NamedKey[] {
   const keys = new Map<string, NamedKey>();
-  for (const [at, line] of content.split("\n").entries()) {
+  for (const [at, line] of content.split(/\r\n?|\n/).entries()) {
     const [name = "", key, comment = "#"] = line.trim().split(/\s+/);
     if (name === "" || name.startsWith("#")) continue;
     const reject = (problem: string, options?: AdviceOptions): void => {

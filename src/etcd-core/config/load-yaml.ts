@@ -17,5 +17,7 @@ export function parseFirstDocument(
   options: ParseOptions & DocumentOptions & SchemaOptions,
 ): Document {
   const { parseAllDocuments, parseDocument } = loadYaml();
-  return parseAllDocuments(text, options)[0] ?? parseDocument(text, options);
+  // In YAML a lone CR ends a line, but the library would let a comment run on to the end of the file.
+  const lines = text.replaceAll(/\r(?!\n)/g, "\n");
+  return parseAllDocuments(lines, options)[0] ?? parseDocument(lines, options);
 }

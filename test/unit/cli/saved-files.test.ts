@@ -32,7 +32,7 @@ function save(content: string | Buffer): string {
 const toWindows = (text: string): string => `\ufeff${text.replaceAll("\n", "\r\n")}`;
 
 test.for<[string, string, (file: string) => unknown, string]>([
-  ["--config-file", "name: é\ndata-dir: d\n", readName, "é"],
+  ["--config-file", "# a\nname: é\ndata-dir: d\n", readName, "é"],
   ["--new-key", `# é\nops ${KEY}\n`, (file) => new KeyFile(file, logger).findKeyName(KEY), "ops"],
   ["--access-key-file", `ops ${KEY}\n`, readAccessKey, KEY],
   ["--secret-file", `${KEY}\n`, readSecretFile, KEY],
@@ -42,12 +42,16 @@ test.for<[string, string, (file: string) => unknown, string]>([
     (file) => parseAccountBinding({ acmeEabKid: "a", acmeEabHmacKeyFile: file }, {})?.readHmacKey(),
     KEY,
   ],
-])("%s may have a byte order mark and CRLF, and its error names UTF-16", ([, text, read, expected]) => {
-  expect(read(save(toWindows(text)))).toBe(expected);
-  expect(() => read(save(Buffer.from(toWindows(text), "utf16le")))).toThrow(
-    "save it as UTF-8, and not as UTF-16",
-  );
-});
+])(
+  "%s may have a byte order mark and any line ending, and its error names UTF-16",
+  ([, text, read, expected]) => {
+    expect(read(save(toWindows(text)))).toBe(expected);
+    expect(read(save(text.replaceAll("\n", "\r")))).toBe(expected);
+    expect(() => read(save(Buffer.from(toWindows(text), "utf16le")))).toThrow(
+      "save it as UTF-8, and not as UTF-16",
+    );
+  },
+);
 
 test.for(["name: a\n---\n", "---\nname: a\n...\n", "name: a\n---\nname: b\n"])(
   "only the first document of %j counts, as in etcd",
