@@ -13,6 +13,7 @@ import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { FLAGS_BY_RULES, NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
 import { readConfigFile, readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { UsageError } from "#lib/errors.ts";
+import { StrayTextError } from "#lib/flags/check-text.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { FLAG_WARNINGS } from "#lib/log/log-messages.ts";
 import { assessRelease } from "./assess/release.ts";
@@ -92,8 +93,16 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
       findings.push(...assessRelease(launch, discovery, () => findRelease(launch)));
     return { launch, config, join, derivedTls: complete?.settings.member.derivedTls, findings };
   } catch (failure) {
-    const { code, message, problem } = requireExpectedError(failure);
+    const { code, message, problem, cause } = requireExpectedError(failure);
     if (code === "needs_agent") findings.push(describeNeedsAgent(launch, problem));
+    else if (cause instanceof StrayTextError)
+      findings.push(
+        error(
+          "value_overruns",
+          message,
+          "correct it, because etcd takes it literally, and quorate rejects it",
+        ),
+      );
     else findings.push(describeRejectedFlags(message));
     return { launch, config: undefined, findings };
   }

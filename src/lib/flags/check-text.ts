@@ -12,6 +12,9 @@ const VERBATIM = /PASSWORD|COMMAND|JSON|JOIN_URL/;
 /** A `#` without a space before it is an ordinary character, as in a shell. */
 const COMMENT = /\s#.*/s;
 
+/** etcd itself would accept such a value, which doctor must know. */
+export class StrayTextError extends Error {}
+
 export function isVerbatim(flag: Flag<unknown>): boolean {
   return flag.isVerbatim ?? VERBATIM.test(flag.placeholder);
 }
@@ -33,7 +36,7 @@ export function parseText(flag: Flag<unknown>, text: string): unknown {
       ? "it ends with a carriage return; save the file that sets it with Unix line endings"
       : "it begins or ends with white space; remove that";
   const rename = flag.placeholder.includes("DIR") ? ", and rename the directory if it exists" : "";
-  throw new Error(problem + rename);
+  throw new StrayTextError(problem + rename);
 }
 
 function isParsedAs(flag: Flag<unknown>, text: string, value: unknown): boolean {

@@ -1,7 +1,9 @@
 /** Tries every flag of every command with the accidents of typing, so a new flag is covered without a test of its own. */
 
 import { expect, test } from "vitest";
+import { parseCommandLaunch } from "#";
 import { ETCDCTL_DIALECT } from "#cli/ctl/command-line/etcdctl-dialect.ts";
+import { readNode } from "#cli/doctor/read-node.ts";
 import { checkSpelling } from "#cli/support/misspelt-variables.ts";
 import { findUnknownVariables } from "#cli/support/unknown-variables.ts";
 import { ACCEPTED_FLAGS, readServeOptions } from "#discovery/config/serve-flags.ts";
@@ -181,4 +183,11 @@ test("a variable in another letter case counts as misspelt, and is not passed ov
   expect(() => checkSpelling(unknown, ["QUORATE_NEW_KEY"], environment)).toThrow(
     "did you mean QUORATE_NEW_KEY?",
   );
+});
+
+test("doctor reports a stray character, but does not claim that etcd would reject it", () => {
+  const { findings } = readNode(parseCommandLaunch(["etcd", "--data-dir", "data\r"], {}));
+  expect(findings).toMatchObject([
+    { code: "value_overruns", fix: expect.stringContaining("etcd takes it literally") },
+  ]);
 });
