@@ -7,15 +7,10 @@ rule_files:
   - alerts.yml
 
 scrape_configs:
+  # The members need ETCD_LISTEN_METRICS_URLS. Port 2379 has the metrics too, but whoever may use it can reach the keys.
   - job_name: etcd
     static_configs:
-      - targets: ["10.0.1.10:2379", "10.0.1.11:2379", "10.0.1.12:2379"]
-    # Members with a join URL require a certificate: quorate credentials --dir /etc/prometheus/etcd
-    # scheme: https
-    # tls_config:
-    #   ca_file: /etc/prometheus/etcd/ca.pem
-    #   cert_file: /etc/prometheus/etcd/cert.pem
-    #   key_file: /etc/prometheus/etcd/key.pem
+      - targets: ["10.0.1.10:2381", "10.0.1.11:2381", "10.0.1.12:2381"]
   # Alternatively, let the discovery service list the members of all its clusters. The file holds an admin key.
   # - job_name: etcd
   #   http_sd_configs:

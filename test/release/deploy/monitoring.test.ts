@@ -54,7 +54,7 @@ test("every dashboard panel has data, and every alert rule evaluates without an 
   const [lab, [[prometheus], node]] = openLab(context, namespaces.type === "missing" ? namespaces : needed);
   copyDeployFile(lab, "prometheus/alerts.yml");
   // The interval is also the timeout of a scrape, so a shorter one fails on a busy machine.
-  const config = copyDeployFile(lab, "prometheus/prometheus.yml", { "15s": "2s" });
+  const config = copyDeployFile(lab, "prometheus/prometheus.yml", { "15s": "2s", ":2381": ":2379" });
 
   const host = "192.0.2.53";
   const place = await openNamespace(lab, { addresses: [...MEMBERS, host], nameserver: host });
@@ -103,22 +103,18 @@ test("every dashboard panel has data, and every alert rule evaluates without an 
   expect(usedMetrics.filter((name) => !counted.includes(`"${name}"`))).toEqual([]);
 });
 
-test("Prometheus scrapes a cluster with a join URL once the comment signs are removed", async (context) => {
+test("Prometheus scrapes a cluster with a join URL without a certificate", async (context) => {
   const [lab, [[prometheus, etcd]]] = openLab(
     context,
     requireBoth(requireBoth(findProgram("prometheus"), etcd35), fleetsNeed),
   );
   const fleet = await Fleet.open(lab, etcd, 1, { hasNamespaces: true });
   const place = fleet.hub;
+  fleet.image = { env: { ETCD_LISTEN_METRICS_URLS: "http://0.0.0.0:2381" } };
   await fleet.boot();
-  await fleet.issueCredentials("--dir=etcd");
   const config = copyDeployFile(lab, "prometheus/prometheus.yml", {
     "15s": "2s",
     "10.0.1.10": "10.0.1.1",
-    "    # scheme": "    scheme",
-    "    # tls_config": "    tls_config",
-    "    #   ": "      ",
-    "/etc/prometheus": lab.dir,
   });
   lab.start("prometheus", prometheus, [`--config.file=${config}`, "--storage.tsdb.path=prometheus"], {
     place,
@@ -126,7 +122,7 @@ test("Prometheus scrapes a cluster with a join URL once the comment signs are re
   const query = ["-sS", `${API}/query?query=etcd_server_has_leader`];
   await expect
     .poll(() => lab.ok("curl", query, { place }), { interval: SLOW_POLL_MS })
-    .toContain("10.0.1.1:2379");
+    .toContain("10.0.1.1:2381");
 });
 
 test("Prometheus scrapes an agent without a certificate, and alerts once its backups fail and stop", async (context) => {
