@@ -38,8 +38,8 @@ export class HostAndOriginPolicy {
 export function createOriginFilter(cors: readonly string[]): (origin: string) => boolean {
   if (cors.includes("*")) return () => true;
   // The flag requires a port, but a browser leaves out 80 and 443.
-  const urls = cors.filter((url) => url.startsWith("http") && URL.canParse(url));
-  const origins = new Set([...cors, ...urls.map((url) => new URL(url).origin)]);
+  const asSent = cors.map((url) => url.toLowerCase().replace(/^(http:.*):80$|^(https:.*):443$/, "$1$2"));
+  const origins = new Set([...cors, ...asSent]);
   return (origin) => origins.has(origin);
 }
 
