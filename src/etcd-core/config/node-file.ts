@@ -192,6 +192,8 @@ function convert(key: string, flag: Flag<unknown>, value: unknown): unknown {
       if (typeof value !== "string") throw mismatchError(key, value, type);
       return value !== "" || isFreeText(flag) ? convertText(key, flag, value) : undefined;
     case "[]string":
+      // etcd reads this one list as text with commas.
+      if (key === "host-whitelist" && typeof value === "string") return convertText(key, flag, value);
       if (!Array.isArray(value)) throw mismatchError(key, value, type);
       for (const item of value) if (typeof item !== "string") throw mismatchError(key, item, "string");
       return value;

@@ -31,6 +31,10 @@ cors: http://a:1
   expect(given(json)).toEqual(expected);
 });
 
+test.for(["a,b", "[a, b]"])("host-whitelist may be %s", (value) => {
+  expect(given(`host-whitelist: ${value}`)).toEqual({ "host-whitelist": ["a", "b"] });
+});
+
 test("keys are case-insensitive, and the last duplicate wins", () => {
   expect(given("NAME: a\nname: b\nName: c")).toEqual({ name: "c" });
 });

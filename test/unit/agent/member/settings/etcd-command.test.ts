@@ -29,6 +29,11 @@ test("join reads etcd's settings from flags and variables, skipping unknown flag
   expect(config).toMatchObject({ name: "a", dataDir: "/d", discovery: TOKEN_URL });
 });
 
+test("the proxy of join gets the settings for web pages", () => {
+  const { config } = command("etcd --cors http://a:1 --host-whitelist a,b");
+  expect(config).toMatchObject({ cors: ["http://a:1"], hostWhitelist: ["a", "b"] });
+});
+
 test("etcd gets no discovery settings, and no flag that shadows a variable", () => {
   const etcd = command(
     "etcd --discovery-fallback proxy --initial-cluster-state new --name a",
