@@ -284,6 +284,8 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     /** Canonical, without a trailing slash. */
     publicUrl: values.publicUrl || undefined,
     trustProxy: values.trustProxy,
+    /** Whether the service is only meant for this machine. */
+    isLocal: isLocalService(values) && values.publicUrl === "",
     rateLimit: values.rateLimit,
     clientLimit: values.clientLimit,
     memory: planMemory(values.memoryLimit === 0 ? undefined : values.memoryLimit * 1024 * 1024),

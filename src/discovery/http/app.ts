@@ -7,7 +7,13 @@ import type { App, HttpEnv, HttpServices } from "./context.ts";
 import { customTokenRoutes } from "./custom-token.ts";
 import { handleError, handleUnknownPath } from "./error-response.ts";
 import { dnsMemberRoutes } from "./members.ts";
-import { addHeadLength, identifyCaller, observe, rejectVoidSegments } from "./middleware.ts";
+import {
+  addHeadLength,
+  identifyCaller,
+  observe,
+  rejectOtherWebsites,
+  rejectVoidSegments,
+} from "./middleware.ts";
 import { createHealthCheck, monitoringRoutes } from "./monitoring.ts";
 import { newRoutes } from "./new.ts";
 import { parseUrlPath, TOKEN_ROUTE } from "./paths.ts";
@@ -26,6 +32,7 @@ export function createApp(services: HttpServices): App {
       admit(services),
       provideFindToken(services),
       rejectVoidSegments,
+      rejectOtherWebsites(services),
     )
     .route("/new", newRoutes(services, pages))
     .route(`${TOKEN_ROUTE}/members`, dnsMemberRoutes(services, pages))

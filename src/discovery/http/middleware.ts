@@ -1,4 +1,6 @@
 /** The middleware of every request, so that the routes only have to translate between HTTP and the service. */
+import { hostname } from "node:os";
+import { isAddressOrLocalhost, isBrowser, normalizeHostName } from "#net/server/dns-rebinding.ts";
 import { parseAuthorizationKey } from "../access/access.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { EndpointLabel } from "../service/metrics.ts";
@@ -74,6 +76,21 @@ export const rejectVoidSegments: HttpMiddleware = (c, next) => {
       "check for an unset variable, such as a member's ID or name, or else remove the extra slash",
   );
 };
+
+/** Other services have names that we do not know, but a local one only has this machine's. */
+export function rejectOtherWebsites({ options }: HttpServices): HttpMiddleware {
+  return (c, next) => {
+    const headers = options.isLocal ? getNodeBindings(c)?.incoming.headers : undefined;
+    if (headers === undefined || !isBrowser(headers) || c.req.url.startsWith("https:")) return next();
+    const name = normalizeHostName(new URL(c.req.url).hostname);
+    if (isAddressOrLocalhost(name) || name === normalizeHostName(hostname())) return next();
+    throw new V2Rejection(
+      "readOnly",
+      `a browser may not use the host name ${JSON.stringify(name)} for a local service, because it could be another website's (DNS rebinding); ` +
+        "use localhost, or set --public-url to the service's URL",
+    );
+  };
+}
 
 /** hono passes HEAD to the GET routes and drops the body. Like etcd, we still say how long the body would be. */
 export const addHeadLength: HttpMiddleware = async (c, next) => {

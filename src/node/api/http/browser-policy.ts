@@ -3,8 +3,8 @@
  * a WebSocket, and by default it allows everybody.
  */
 import type { IncomingHttpHeaders } from "node:http";
-import { isIP } from "node:net";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
+import { isAddressOrLocalhost, isBrowser, normalizeHostName } from "#net/server/dns-rebinding.ts";
 import { createOriginFilter, removePort } from "./host-and-origin.ts";
 import { type ApiResponse, plainError } from "./response.ts";
 
@@ -23,7 +23,7 @@ export class BrowserPolicy {
   constructor({ cors, names }: BrowserPolicyOptions) {
     this.#hasCors = cors !== undefined;
     this.#isListedOrigin = createOriginFilter(cors ?? []);
-    this.#names = new Set(names.map(normalizeName));
+    this.#names = new Set(names.map(normalizeHostName));
   }
 
   /** Returns an error response if another website may have made a browser send the request. */
@@ -31,16 +31,13 @@ export class BrowserPolicy {
     const { origin, host = "" } = headers;
     if (origin !== undefined && !isSameOrigin(headers) && !this.#isListedOrigin(origin))
       return plainError(403, this.#describeOrigin(origin));
-    // A website can point its own name at this machine, and is then the same origin (DNS rebinding, CVE-2018-5702). With
-    // TLS, the browser would reject our certificate for that name.
     if (isEncrypted || !isBrowser(headers)) return undefined;
-    const name = normalizeName(removePort(host));
+    const name = normalizeHostName(removePort(host));
     return this.#isOwnName(name) ? undefined : plainError(421, describeName(name));
   }
 
   #isOwnName(name: string): boolean {
-    if (this.#names.has(name) || this.#names.has("*")) return true;
-    return isIP(name) !== 0 || name === "localhost" || name.endsWith(".localhost");
+    return this.#names.has(name) || this.#names.has("*") || isAddressOrLocalhost(name);
   }
 
   #describeOrigin(origin: string): string {
@@ -68,18 +65,6 @@ export function isSameOrigin({ origin = "", host = "" }: IncomingHttpHeaders): b
 export function listCheckedHeaders(headers: IncomingHttpHeaders, path: string): string[] {
   const checked = isBrowser(headers) ? ["user-agent", "accept-language"] : [];
   return path.startsWith("/ui/") ? checked : [...checked, "origin"];
-}
-
-function isBrowser(headers: IncomingHttpHeaders): boolean {
-  const agent = headers["user-agent"];
-  if (agent?.startsWith("Mozilla/") === true && !agent.includes("PowerShell/")) return true;
-  // The Fetch Standard lets a page replace User-Agent, but it cannot remove Accept-Language. Node's `fetch` sends that too,
-  // but with Sec-Fetch-Mode, which a page cannot set, and a browser only sends to localhost or over TLS.
-  return headers["accept-language"] !== undefined && headers["sec-fetch-mode"] === undefined;
-}
-
-function normalizeName(name: string): string {
-  return name.toLowerCase().replaceAll(/^\[|[\].]$/g, "");
 }
 
 function describeName(name: string): string {

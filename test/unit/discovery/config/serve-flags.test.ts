@@ -12,6 +12,7 @@ function read(argv: readonly string[], environment: Record<string, string> = {})
 test("without flags, every option has its default", () => {
   expect(read([])).toEqual({
     typed: new Set(),
+    isLocal: true,
     listenHttp: [{ scheme: "http", host: "127.0.0.1", port: 8087 }],
     publicUrl: undefined,
     memory: planMemory(),
