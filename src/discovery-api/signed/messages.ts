@@ -33,10 +33,7 @@ interface Signed {
   readonly token: string;
   /** Milliseconds since 1970, by the service's clock for a report or an announcement, and otherwise by the signer's. */
   readonly time: number;
-  /**
-   * `SignedToken.post` always sets this. A message without it is accepted by every service, as long as its time is
-   * current.
-   */
+  /** The service rejects a new message without it, but a stored one may lack it. */
   readonly to?: Recipient | undefined;
 }
 

@@ -26,6 +26,7 @@ import { namespaces } from "#test/support/lab/namespace.ts";
 import { Quorate, withoutSecret } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { getFreePort } from "#test/support/ports.ts";
+import { signWith } from "#test/support/sign-for-service.ts";
 
 const PROMOTED = /promoted the learner/;
 const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
@@ -177,7 +178,7 @@ test("join neither follows a report to another cluster nor sends it the password
   const reportAs = async (id: string): Promise<string> => {
     const key = new TokenKey();
     const order = { time: Date.now(), generation: 1, sequence: 1 };
-    const report = key.sign({ purpose: "report", ...order, size: 1, clusterId: id, members: [member] });
+    const report = signWith(key, { purpose: "report", ...order, size: 1, clusterId: id, members: [member] });
     await service.curl("--fail-with-body", "--json", JSON.stringify(report), `/${key.token}?signed`);
     return formatJoinUrl(service.url, key);
   };

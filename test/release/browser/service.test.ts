@@ -7,6 +7,7 @@ import { etcd34, quorateNode, requireBoth } from "#test/support/lab/binaries.ts"
 import { openLab } from "#test/support/lab/lab.ts";
 import { paste } from "#test/support/lab/paste.ts";
 import { getFreePort } from "#test/support/ports.ts";
+import { signForUrl } from "#test/support/sign-for-service.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import {
   FOLLOW_LOOPBACK,
@@ -71,8 +72,11 @@ test("the page follows what the service sees of the cluster, live", async (conte
 test("the page of a signed token follows the reports, and its main button copies the join command", async (context) => {
   const key = new TokenKey();
   const url = `${service.url}/${key.token}`;
-  const post = (message: Unsigned) =>
-    fetch(`${url}?signed`, { method: "POST", body: JSON.stringify(key.sign(message)) });
+  const post = async (message: Unsigned) =>
+    fetch(`${url}?signed`, {
+      method: "POST",
+      body: JSON.stringify(await signForUrl(service.url, key, message)),
+    });
   await post(descriptor(Date.now()));
   const page = await visit(context, service.url);
   await page.goto(url);

@@ -24,6 +24,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Random } from "#test/sim/random.ts";
 import { SEED } from "#test/support/seed.ts";
+import { signFor } from "#test/support/sign-for-service.ts";
 import { openSingleMemberKeyspace } from "#test/support/single-member-keyspace.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { ENDPOINT, openTestRegistry, STORE } from "#test/support/test-store.ts";
@@ -107,9 +108,9 @@ async function createTokens(discovery: Discovery, count: number): Promise<Token[
   return tokens;
 }
 
-function send(discovery: Discovery, key: TokenKey, message: Unsigned) {
+async function send(discovery: Discovery, key: TokenKey, message: Unsigned) {
   const from = "10.0.0.1";
-  const signed = verifyMessage(key.token, key.sign(message));
+  const signed = verifyMessage(key.token, await signFor(discovery, key, message));
   return discovery.accept(key.token as Token, { ...signed, from, creator: () => ({ from }) });
 }
 

@@ -12,6 +12,7 @@ import { type Issued, makeAuthority } from "#test/support/certificates.ts";
 import { nothing } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { getFreePort } from "#test/support/ports.ts";
+import { signForUrl } from "#test/support/sign-for-service.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { enableAuth } from "#test/unit/node/api/v3/support/open.ts";
 import { decode, encodeQuery, isTruncated } from "./dns/support/ask.ts";
@@ -116,7 +117,7 @@ test("a signed token lasts for --cluster-ttl after its last report", async () =>
   stopClock("Date");
   const { url, admin } = await startService(["--cluster-ttl=48h"]);
   const key = new TokenKey();
-  const body = JSON.stringify(key.sign(report(Date.now(), 1)));
+  const body = JSON.stringify(await signForUrl(url, key, report(Date.now(), 1)));
   await fetch(`${url}/${key.token}?signed`, { method: "POST", body });
   const token = await admin.show(`${url}/${key.token}`);
   expect(Date.parse(token.expires_at ?? "") - Date.parse(token.created_at)).toBe(48 * 3_600_000);

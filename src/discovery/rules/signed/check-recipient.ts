@@ -23,11 +23,19 @@ export function getChallenge(cluster: TokenCluster | undefined, publicUrl = ""):
 /**
  * Checks that a message is addressed to this service and this token.
  * @param state The token's state, with expiry applied.
- * @throws RefusedError report_stale if the signer should read the token again, or bad_signature for a deletion.
+ * @throws RefusedError report_stale if the signer should read the token again, bad_signature for a deletion, or
+ * value_malformed if the message has no recipient.
  */
 export function checkRecipient(state: TokenRecord | undefined, { message, publicUrl }: SignedRequest): void {
   const { purpose, to } = message;
-  if (to === undefined) return;
+  if (to === undefined)
+    throw new RefusedError(
+      "value_malformed",
+      `the ${purpose} names no recipient, so anybody could replay it`,
+      {
+        advice: "add `to`, see `quorate docs reference/protocol replays`",
+      },
+    );
   const cluster = state?.kind === "signed" ? state : undefined;
   const isDeleted = !isCluster(state) && state?.reason === "deleted";
   const mayCreate = purpose === "descriptor" || (purpose === "report" && !isDeleted);

@@ -2,6 +2,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { signForUrl } from "#test/support/sign-for-service.ts";
 import {
   DAY_MS,
   descriptor,
@@ -137,7 +138,7 @@ async function tourGuarded({ open, take }: Visitor, service: Service): Promise<v
   const key = new TokenKey();
   const url = `${service.url}/${key.token}`;
   const post = async (message: Unsigned): Promise<void> => {
-    const body = JSON.stringify(key.sign(message));
+    const body = JSON.stringify(await signForUrl(service.url, key, message));
     const headers = { Authorization: `Bearer ${KEY}` };
     const response = await fetch(`${url}?signed`, { method: "POST", body, headers });
     if (!response.ok) throw new Error(await response.text());

@@ -1,9 +1,11 @@
 /** Each kind of token: the schema of what a stranger can put into it, and the requests that do so. */
 import * as v from "valibot";
 import { TOKEN_SETTINGS, type TokenSettings, toParameterName } from "#discovery/rules/settings.ts";
+import { CHALLENGE_HEADER } from "#discovery-api/signed/messages.ts";
 import { MESSAGE_FIELDS } from "#discovery-api/signed/parse-message.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
+import { signWith } from "#test/support/sign-for-service.ts";
 import type { Facts } from "../attack.ts";
 import { buildAnnouncement, FOUNDER } from "../floods/service-floods.ts";
 import { send } from "../traffic.ts";
@@ -41,6 +43,8 @@ class Stranger {
   readonly #port: number;
   requests = 0;
   bytes = 0;
+  /** The last challenge that each path has given. */
+  readonly challenges = new Map<string, string>();
 
   constructor(port: number) {
     this.#port = port;
@@ -57,6 +61,8 @@ class Stranger {
       { port: this.#port, localAddress, agent: false, method, path, headers: FORM },
       body,
     );
+    const challenge = response.headers[CHALLENGE_HEADER];
+    if (typeof challenge === "string") this.challenges.set(path, challenge);
     if (response.status < 300) return response.body;
     const Failure = response.status < 500 && response.status !== 429 ? RejectedError : Error;
     throw new Failure(`${method} ${path}: ${response.status} ${response.body}`);
@@ -76,7 +82,8 @@ class Stranger {
 
   async post(key: TokenKey, purpose: Unsigned["purpose"], fields: object): Promise<void> {
     const message = { ...fields, purpose, time: Date.now() } as Unsigned;
-    await this.send("POST", `/${key.token}?signed`, JSON.stringify(key.sign(message)));
+    const path = `/${key.token}?signed`;
+    await this.send("POST", path, JSON.stringify(signWith(key, message, this.challenges.get(path))));
   }
 }
 
@@ -173,7 +180,11 @@ function getFreeFields(purpose: keyof typeof MESSAGE_FIELDS): v.GenericSchema<un
 /** The machine of the floods announces itself first, so that it has a slot. */
 async function announce(stranger: Stranger, key: TokenKey, others: readonly object[]): Promise<Facts> {
   for (const fields of [buildAnnouncement(), ...others]) await stranger.post(key, "announcement", fields);
-  return { token: key.token, secret: key.reveal() };
+  return {
+    token: key.token,
+    secret: key.reveal(),
+    challenge: stranger.challenges.get(`/${key.token}?signed`) ?? "",
+  };
 }
 
 const REPORTED: Recipe<object> = {

@@ -5,6 +5,7 @@ import { RCODE, TYPE } from "#discovery/dns/protocol.ts";
 import { startSession } from "#discovery/http/console/sign-in.ts";
 import { PAGE_TOKENS_MAX } from "#discovery-api/messages/admin-api.ts";
 import type { Announcement } from "#discovery-api/signed/messages.ts";
+import { CHALLENGE_HEADER } from "#discovery-api/signed/messages.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import { Health } from "#etcd-api/proto/gen/health_pb.ts";
@@ -13,10 +14,11 @@ import { Code } from "#etcd-api/proto/rpc-error.ts";
 import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { getAssetName } from "#net/web/assets.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
+import { signWith } from "#test/support/sign-for-service.ts";
 import type { Facts, Victim } from "../attack.ts";
 import { buildHttpRequest, encodeWatch, toMembersRange } from "../requests.ts";
 import { createLargeToken, createToken, fetchDomain } from "../service-attacks.ts";
-import { sendOk } from "../traffic.ts";
+import { send, sendOk } from "../traffic.ts";
 import { buildHttpFloods, EVENTS, type Flood, type Floods, type HttpTable, PAGE } from "./flood.ts";
 
 export const ADMIN_KEY = "0123456789abcdef0123456789abcdef";
@@ -46,10 +48,14 @@ const ANNOUNCEMENTS: Flood = {
   target: "filled-service",
   protocol: "http",
   route: "POST /{signed}?signed",
-  request({ facts: { signed, secret = "" } }) {
+  request({ facts: { signed, secret = "", challenge } }) {
     const key = keys.get(secret) ?? new TokenKey(secret);
     keys.set(secret, key);
-    return buildHttpRequest(`POST /${signed}?signed`, JSON.stringify(key.sign(buildAnnouncement())), {});
+    return buildHttpRequest(
+      `POST /${signed}?signed`,
+      JSON.stringify(signWith(key, buildAnnouncement(), challenge)),
+      {},
+    );
   },
 };
 
@@ -250,9 +256,10 @@ export async function fillService({ port }: Victim, maxSize: number): Promise<Fa
   const key = new TokenKey();
   const time = Date.now();
   const descriptor = JSON.stringify(
-    key.sign({ purpose: "descriptor", size: 3, time, foundUntil: time + 1e7 }),
+    signWith(key, { purpose: "descriptor", size: 3, time, foundUntil: time + 1e7 }),
   );
   await sendOk({ port, method: "POST", path: `/${key.token}?signed` }, descriptor);
+  const { headers } = await send({ port, path: `/${key.token}?signed` });
   const domain = await fetchDomain(port, token);
   const waiting = await createToken(port, 3);
   const registration = { port, method: "PUT", path: `/${waiting}/${FOUNDER.id}`, headers: FORM };
@@ -261,6 +268,7 @@ export async function fillService({ port }: Victim, maxSize: number): Promise<Fa
     waiting,
     founderIndex: /"createdIndex":(\d+)/.exec(founder)?.[1] ?? "",
     secret: key.reveal(),
+    challenge: String(headers[CHALLENGE_HEADER]),
     token,
     domain,
     zone: domain.slice(domain.indexOf(".") + 1),

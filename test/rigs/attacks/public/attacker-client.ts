@@ -3,6 +3,7 @@
 import { Agent, request } from "node:https";
 import { isIPv6, type Socket } from "node:net";
 import { createSecureContext } from "node:tls";
+import { CHALLENGE_HEADER } from "#discovery-api/signed/messages.ts";
 import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
 import { type Tally } from "#test/support/lab/rig/measure.ts";
@@ -21,6 +22,9 @@ export class AttackerClient {
   /** The number of each status and error code. */
   readonly outcomes: Tally = new Map();
 
+  /** The last challenge that each path has given. */
+  readonly challenges = new Map<string, string>();
+
   count(outcome: string | number, times = 1): void {
     this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + times);
   }
@@ -36,13 +40,15 @@ export class AttackerClient {
    * @param route Such as `GET /about`.
    */
   send(from: string, route: string, body = "", headers = {}): Promise<string | undefined> {
-    const [method, path] = route.split(" ");
+    const [method, path = ""] = route.split(" ");
     const where = { agent, host: getServiceAddress(from), localAddress: from, method, path };
     return new Promise((resolve) => {
       const sent = request({ ...where, headers: { Host: HOST, ...FORM, ...headers } }, (response) => {
         const { statusCode = 0 } = response;
         let start = "";
         this.count(statusCode);
+        const challenge = response.headers[CHALLENGE_HEADER];
+        if (typeof challenge === "string") this.challenges.set(path, challenge);
         response.once("data", (chunk: Buffer) => (start = chunk.toString("latin1", 0, 200)));
         response.on("close", () => resolve(statusCode < 300 ? start : undefined));
       });

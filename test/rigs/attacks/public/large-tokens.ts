@@ -5,6 +5,7 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { signWith } from "#test/support/sign-for-service.ts";
 import { formatLargeMember, URL_COUNTS } from "../requests.ts";
 import { NETWORK_COUNT, pickSpreadAddress } from "./addresses.ts";
 import type { AttackerClient } from "./attacker-client.ts";
@@ -44,9 +45,10 @@ export async function post(
   key: TokenKey,
   message: Unsigned,
 ): Promise<boolean> {
-  return (
-    (await client.send(from, `POST /${key.token}?signed`, JSON.stringify(key.sign(message)))) !== undefined
-  );
+  const path = `/${key.token}?signed`;
+  if (!client.challenges.has(path)) await client.send(from, `GET ${path}`);
+  const body = JSON.stringify(signWith(key, message, client.challenges.get(path)));
+  return (await client.send(from, `POST ${path}`, body)) !== undefined;
 }
 
 /** Returns whether the service has accepted the member. */

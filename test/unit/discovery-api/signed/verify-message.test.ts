@@ -47,8 +47,9 @@ test("a verified envelope loses the fields that nobody has signed", () => {
 test("the protocol's test vector, which openssl has computed, matches the token and the signature", () => {
   const page = readFileSync(new URL("../../../../docs/reference/protocol.md", import.meta.url), "utf8");
   const documented = (name: string) => new RegExp(`^${name} {2,}(\\S+)$`, "m").exec(page)?.[1] ?? "";
+  const to = { origin: "https://discovery.example.com", challenge: "1767225000000-7" };
   const known = new TokenKey(documented("secret"));
-  expect({ token: known.token, ...known.sign({ purpose: "deletion", time: 1_767_225_600_000 }) }).toEqual(
+  expect({ token: known.token, ...known.sign({ purpose: "deletion", time: 1_767_225_600_000, to }) }).toEqual(
     Object.fromEntries(["token", "key", "message", "signature"].map((name) => [name, documented(name)])),
   );
 });

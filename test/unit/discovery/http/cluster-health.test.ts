@@ -10,6 +10,7 @@ import type { TokenList } from "#discovery-api/messages/admin-api.ts";
 import { ANNOUNCEMENT_TTL_MS, type Health, type Report } from "#discovery-api/signed/messages.ts";
 import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { signFor } from "#test/support/sign-for-service.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import {
   announcement,
@@ -41,7 +42,7 @@ async function open(clusterTtlMs?: number) {
       return lookup;
     };
     const post = async (message: Unsigned) => {
-      const request = { method: "POST", body: JSON.stringify(key.sign(message)) };
+      const request = { method: "POST", body: JSON.stringify(await signFor(discovery, key, message)) };
       const response = await app.request(`/${key.token}?signed`, request, fakeConnection("10.0.0.1"));
       expect(response.status).toBe(200);
       return Number(response.headers.get("x-etcd-index"));

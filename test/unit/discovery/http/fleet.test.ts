@@ -11,6 +11,7 @@ import type { PurgeResult, TokenDetails, TokenList } from "#discovery-api/messag
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { computeClusterId } from "#etcd-api/proto/member-id.ts";
+import { signFor } from "#test/support/sign-for-service.ts";
 import { descriptor, reportWithHealth } from "../support/signed-messages.ts";
 import { ADMIN_KEY, writeSecretFile } from "../support/start-service.ts";
 import { openHarness } from "./harness.ts";
@@ -344,7 +345,10 @@ test("a signed token's cluster is listed by its state, and among Prometheus' tar
   const { app, clock, listTargets, ask, services } = await open();
   const key = new TokenKey();
   for (const message of [descriptor(clock.now), reportWithHealth(clock.now, 1)])
-    await app.request(`/${key.token}?signed`, { method: "POST", body: JSON.stringify(key.sign(message)) });
+    await app.request(`/${key.token}?signed`, {
+      method: "POST",
+      body: JSON.stringify(await signFor(services.discovery, key, message, services.urls.publicUrl)),
+    });
   expect((await ask<TokenList>("tokens?state=healthy")).tokens).toMatchObject([{ running: { size: 3 } }]);
   expect(await listTargets()).toEqual(FOUNDERS.map((n) => `m${n} 10.0.0.${n}:4001`));
   Object.assign(services.options, { publicHost: "discovery.example.com" });

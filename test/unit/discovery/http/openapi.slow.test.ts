@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { toBearerHeader } from "#discovery-api/client/http/token-service.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { must } from "#lib/assert.ts";
+import { signFor } from "#test/support/sign-for-service.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import {
   announcement,
@@ -95,7 +96,7 @@ async function open(options: HarnessOptions = {}) {
 }
 
 test("every described operation succeeds as described, and reads exactly its described parameters", async () => {
-  const { send, paths, succeeded, read, clock } = await open();
+  const { send, paths, succeeded, read, clock, discovery } = await open();
   const dnsUrl = await send(200, "GET /new?member=a=http://10.0.0.9:2380&domain=a.example.com");
   const listed = { token: dnsUrl.slice(-32), name: "b" };
   await send(201, "PUT /{token}/members/{name}?url=http://10.0.0.8:2380", listed);
@@ -144,7 +145,9 @@ test("every described operation succeeds as described, and reads exactly its des
     report(clock.now, 1),
     announcement(clock.now, 2),
   ]) {
-    await send(200, "POST /{token}?signed", signed, { body: JSON.stringify(key.sign(message)) });
+    await send(200, "POST /{token}?signed", signed, {
+      body: JSON.stringify(await signFor(discovery, key, message)),
+    });
     for (const query of ["signed", "status"]) await send(200, `GET /{token}?${query}`, signed);
   }
   for (const query of ["", "limit=1"]) await send(200, `GET /admin/tokens?${query}`);
@@ -183,7 +186,7 @@ test("every described operation succeeds as described, and reads exactly its des
 });
 
 test("rejected requests get the described errors", async () => {
-  const { send, clock } = await open();
+  const { send, clock, discovery } = await open();
   const unknown = { token: "0".repeat(32), path: "discovery/none", member: "1" };
   const wrongKey = { headers: toBearerHeader("wrong") };
   const once = { headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } };
@@ -215,10 +218,10 @@ test("rejected requests get the described errors", async () => {
   const post = (status: number, body: unknown) =>
     send(status, "POST /{token}?signed", { token: key.token }, { body: JSON.stringify(body) });
   await post(400, []);
-  await post(404, key.sign(registration(clock.now, 1)));
+  await post(404, await signFor(discovery, key, registration(clock.now, 1)));
   await post(403, new TokenKey().sign(descriptor(clock.now)));
-  await post(200, key.sign(report(clock.now, 2)));
-  await post(409, key.sign(report(clock.now, 1)));
+  await post(200, await signFor(discovery, key, report(clock.now, 2)));
+  await post(409, await signFor(discovery, key, report(clock.now, 1)));
   expect(await send(403, "GET /{token}", { token: key.token })).toContain("quorate join");
 });
 

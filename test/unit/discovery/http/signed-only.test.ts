@@ -5,6 +5,7 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import { registerV3 } from "#discovery-api/client/v3/protocol.ts";
 import { openDiscoveryRpc } from "#discovery-api/client/v3/rpc.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { signFor } from "#test/support/sign-for-service.ts";
 import { requireSigned } from "../support/make.ts";
 import { descriptor, registration } from "../support/signed-messages.ts";
 import { buildDiscoveryConfig, utf8, V3TestClient } from "../v3/client.ts";
@@ -13,8 +14,11 @@ import { openServer } from "./socket.ts";
 async function open(exists: boolean) {
   const server = await openServer({ allowCustomTokens: true });
   const key = new TokenKey();
-  const post = (message: Unsigned) =>
-    server.app.request(`/${key.token}?signed`, { method: "POST", body: JSON.stringify(key.sign(message)) });
+  const post = async (message: Unsigned) =>
+    server.app.request(`/${key.token}?signed`, {
+      method: "POST",
+      body: JSON.stringify(await signFor(server.discovery, key, message)),
+    });
   const { now } = server.clock;
   if (exists) for (const message of [descriptor(now), registration(now, 1)]) await post(message);
   const find = () => server.discovery.tokens.find(key.token as Token);

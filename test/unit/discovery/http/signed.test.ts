@@ -1,18 +1,23 @@
 /** The effect of each signed message on its token and on the token's status. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { assert, expect, test } from "vitest";
 import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import { summarizeToken } from "#discovery/http/token-summary.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
 import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
+import { checkRecipient, getChallenge } from "#discovery/rules/signed/check-recipient.ts";
+import { getStoredReport } from "#discovery/rules/signed/stored-messages.ts";
 import { toBearerHeader } from "#discovery-api/client/http/token-service.ts";
 import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { CLOCK_SKEW_MAX_MS, type Envelope, type SignedState } from "#discovery-api/signed/messages.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
+import { signFor, signWith } from "#test/support/sign-for-service.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { requireSigned } from "../support/make.ts";
+import { requireSigned, rules } from "../support/make.ts";
 import {
   DAY_MS,
   descriptor,
@@ -44,27 +49,29 @@ async function open(options: HarnessOptions = {}) {
     status: response.status,
     ...((await response.json()) as Partial<SignedState> & { cause?: string }),
   });
+  const sign = (message: Unsigned, signer = key) =>
+    signFor(harness.discovery, signer, message, harness.services.urls.publicUrl);
   const post = async (
     message: Unsigned | Envelope,
     { to = key, from = "10.0.0.1", credential = "" } = {},
   ) => {
-    const body = JSON.stringify("signature" in message ? message : to.sign(message));
+    const body = JSON.stringify("signature" in message ? message : await sign(message, to));
     const request = { method: "POST", body, headers: toBearerHeader(credential || undefined) };
     return readResponse(await app.request(`/${to.token}?signed`, request, fakeConnection(from)));
   };
   const send = async (...request: Parameters<typeof post>) => (await post(...request)).status;
   const read = async () => readResponse(await app.request(`${path}?signed`));
   const status = async () => (await (await app.request(`${path}?status`)).json()) as TokenStatus;
-  return { ...harness, key, path, post, send, read, status, now: harness.clock.now };
+  return { ...harness, key, path, sign, post, send, read, status, now: harness.clock.now };
 }
 
 test("a signed token keeps its descriptor and its first registrations exactly as they were signed", async () => {
-  const { key, post, send, read, status, now } = await open();
+  const { sign, post, send, read, status, now } = await open();
   expect([(await read()).status, await send(registration(now, 1))]).toEqual([404, 404]);
-  const first = key.sign(descriptor(now, { size: 2, label: "prod", clientPort: 4001 }));
+  const first = await sign(descriptor(now, { size: 2, label: "prod", clientPort: 4001 }));
   const empty = { status: 200, descriptor: first, registrations: [] };
   expect(await Promise.all([post(first), post(first)])).toEqual([empty, empty]);
-  const all = [1, 2, 3].map((n) => key.sign(registration(now, n)));
+  const all = await Promise.all([1, 2, 3].map((n) => sign(registration(now, n))));
   for (const each of all) expect(await send(each)).toBe(200);
   expect(await post(descriptor(now + 1, { size: 5 }))).toEqual({ ...empty, registrations: all.slice(0, 2) });
   expect(await read()).toEqual({ ...empty, registrations: all.slice(0, 2) });
@@ -78,10 +85,10 @@ test("a signed token keeps its descriptor and its first registrations exactly as
 });
 
 test("a newer registration replaces that of the same member, until the token is complete", async () => {
-  const { key, post, send, now } = await open();
+  const { sign, post, send, now } = await open();
   await send(descriptor(now, { size: 2 }));
-  const old = key.sign(registration(now, 1));
-  const newer = key.sign(registration(now + 1, 1));
+  const old = await sign(registration(now, 1));
+  const newer = await sign(registration(now + 1, 1));
   await send(old);
   expect((await post(newer)).registrations).toEqual([newer]);
   expect((await post(old)).registrations).toEqual([newer]);
@@ -128,6 +135,40 @@ test.for([
   },
 );
 
+test("a message without a recipient is rejected, and changes nothing", async () => {
+  const { key, post, send, read, now } = await open();
+  const expectRejected = async (message: Unsigned): Promise<void> => {
+    const before = await read();
+    const { status, cause } = await post(key.sign(message));
+    expect([status, cause]).toEqual([400, expect.stringContaining("names no recipient")]);
+    expect(await read()).toEqual(before);
+  };
+  for (const message of [descriptor(now), report(now, 1)]) await expectRejected(message);
+  await send(descriptor(now));
+  for (const message of [registration(now, 1), report(now, 1), { purpose: "deletion", time: now } as const])
+    await expectRejected(message);
+});
+
+test("a token whose stored messages have no recipient is still read, reported to and deleted", () => {
+  const key = new TokenKey();
+  const from = "10.0.0.1";
+  const toRequest = (envelope: Envelope) => ({
+    ...verifyMessage(key.token, envelope),
+    from,
+    creator: () => ({ from }),
+  });
+  const envelope = key.sign(report(1e12, 1));
+  const { state } = acceptMessage(rules(), undefined, toRequest(envelope), {
+    now: 1e12,
+    systemNow: 1e12,
+    nextIndex: 2,
+  });
+  assert(state?.kind === "signed");
+  expect(getStoredReport(state)).toMatchObject({ sequence: 1 });
+  for (const message of [report(1e12, 2), { purpose: "deletion", time: 1e12 } as const])
+    expect(() => checkRecipient(state, toRequest(signWith(key, message, getChallenge(state))))).not.toThrow();
+});
+
 test("forged, foreign and malformed messages create nothing", async () => {
   const { app, key, path, send, read, now } = await open();
   const own = key.sign(descriptor(now));
@@ -170,9 +211,9 @@ test("replayed and delayed reports do not roll the member list back, even with a
 });
 
 test("a current report creates a lost token with its settings, and no descriptor reopens it", async () => {
-  const { key, post, send, status, now } = await open({ allowedDomains: ["example.com"] });
+  const { sign, post, send, status, now } = await open({ allowedDomains: ["example.com"] });
   expect(await send(report(now - LONG_AGO_MS, 7))).toBe(400);
-  const last = key.sign(report(now, 7, { label: "prod", domain: "example.com", size: 5 }));
+  const last = await sign(report(now, 7, { label: "prod", domain: "example.com", size: 5 }));
   for (const message of [last, descriptor(now), registration(now, 2)])
     expect(await post(message)).toEqual({ status: 200, registrations: [], report: last });
   expect(await status()).toMatchObject({ label: "prod", domain: "example.com", size: 5, missing: 4 });
@@ -208,27 +249,29 @@ test("a token claims the domain in its report once that is free, with a current 
 });
 
 test("a deleted token comes back only through a descriptor that is newer than the deletion", async () => {
-  const { post, send, read, clock, now } = await open({ tokenTtlMs: 1000 });
+  const { sign, post, send, read, clock, now } = await open({ tokenTtlMs: 1000 });
   const first = descriptor(now + 60_000);
   const deletion = { purpose: "deletion", time: now + 60_000 } as const;
   await send(first);
   expect(await send({ ...deletion, time: now + LONG_AGO_MS })).toBe(400);
-  expect(await post(deletion)).toEqual({ status: 200, registrations: [] });
+  const signedDeletion = await sign(deletion);
+  expect(await post(signedDeletion)).toEqual({ status: 200, registrations: [] });
   clock.now += 120_000;
   for (const message of [first, report(clock.now, 1), registration(clock.now, 1)])
     expect(await send(message)).toBe(410);
   expect((await read()).cause).toContain("quorate adopt");
   expect(await send(descriptor(clock.now, { foundUntil: 0 }))).toBe(200);
   expect((await post(registration(clock.now, 1))).cause).toContain("no founding window");
-  expect([await send(deletion), await send(report(clock.now, 1))]).toEqual([400, 200]);
+  expect([await send(signedDeletion), await send(report(clock.now, 1))]).toEqual([409, 200]);
 });
 
 test("a report from before a deletion cannot move the adopted token back to its former cluster", async () => {
-  const { send, clock, now } = await open();
-  const former = report(now, 50);
+  const { sign, send, clock, now } = await open();
+  await send(descriptor(now));
+  const former = await sign(report(now, 50));
   for (const message of [former, { purpose: "deletion", time: now } as const]) await send(message);
   await send(descriptor(++clock.now, { foundUntil: 0 }));
-  expect([await send(report(clock.now, 1, { clusterId: "c2" })), await send(former)]).toEqual([200, 400]);
+  expect([await send(report(clock.now, 1, { clusterId: "c2" })), await send(former)]).toEqual([200, 409]);
 });
 
 test("a deleted token's descriptor cannot be replayed, even if its window is longer than --token-ttl", async () => {
@@ -437,12 +480,13 @@ test("the page, the admin list and DNS show the members of the latest report", a
 });
 
 test("a founder's nonce moves its registration, and no replay brings an earlier one back", async () => {
-  const { key, send, read, status, now } = await open();
+  const { sign, send, read, status, now } = await open();
+  await send(descriptor(now));
   const firstDisk = registration(now, 1);
   const disk = { nonce: "d".repeat(32), replaces: [firstDisk.nonce] };
   const earlier = [firstDisk, registration(now + 1, 1, disk)];
-  const kept = [registration(now, 2), registration(now + 2, 4, disk)].map((each) => key.sign(each));
-  for (const each of [descriptor(now), ...earlier, ...kept, ...earlier]) expect(await send(each)).toBe(200);
+  const kept = [await sign(registration(now, 2)), await sign(registration(now + 2, 4, disk))];
+  for (const each of [...earlier, ...kept, ...earlier]) expect(await send(each)).toBe(200);
   expect(await status()).toMatchObject({ members: [{ name: "m2" }, { name: "m4" }], refusals: [] });
 
   expect(await send(registration(now + 3, 5, { ...disk, name: "m2" }))).toBe(400);

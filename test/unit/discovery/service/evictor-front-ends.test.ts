@@ -7,6 +7,7 @@ import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { must } from "#lib/assert.ts";
 import { Deployment, type FrontEnd } from "#test/sim/registry/deployment.ts";
 import { listWrites } from "#test/sim/registry/memory-etcd.ts";
+import { signFor } from "#test/support/sign-for-service.ts";
 import { HOUR_MS } from "../support/make.ts";
 import { report } from "../support/signed-messages.ts";
 
@@ -22,9 +23,9 @@ async function fill(kind: "open" | "signed" = "open") {
   const a = await start();
   const b = await start();
   const keys: TokenKey[] = [];
-  const sendReport = ({ discovery }: FrontEnd, key: TokenKey, sequence: number, from = "10.0.0.1") =>
+  const sendReport = async ({ discovery }: FrontEnd, key: TokenKey, sequence: number, from = "10.0.0.1") =>
     discovery.accept(key.token as Token, {
-      ...verifyMessage(key.token, key.sign(report(now(), sequence))),
+      ...verifyMessage(key.token, await signFor(discovery, key, report(now(), sequence))),
       from,
       creator: () => ({ from }),
     });

@@ -11,6 +11,7 @@ import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { signFor } from "#test/support/sign-for-service.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { fakeConnection, form, openHarness } from "#test/unit/discovery/http/harness.ts";
 import { buildLongValue, HOUR_MS, NOW, request } from "#test/unit/discovery/support/make.ts";
@@ -32,9 +33,9 @@ async function open(options: Partial<DiscoveryOptions> = {}) {
   onTestFinished(() => discovery.close());
   const create = (from: string, size = 3, keyName?: string) =>
     discovery.create({ size, caller: { from, keyName } });
-  const send = (key: TokenKey, message: Unsigned, from: string) =>
+  const send = async (key: TokenKey, message: Unsigned, from: string) =>
     discovery.accept(key.token as Token, {
-      ...verifyMessage(key.token, key.sign(message)),
+      ...verifyMessage(key.token, await signFor(discovery, key, message)),
       from,
       creator: () => ({ from }),
     });

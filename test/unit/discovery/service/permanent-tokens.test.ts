@@ -8,6 +8,7 @@ import { createDiscovery } from "#discovery/service/service.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { getErrorCode } from "#lib/errors.ts";
+import { signWith } from "#test/support/sign-for-service.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { awaitRejection, buildLongValue, HOUR_MS, listMembers, NOW, request } from "../support/make.ts";
 import { descriptor } from "../support/signed-messages.ts";
@@ -142,7 +143,7 @@ test("permanent tokens from one IPv6 /32 leave room for signed tokens, and one p
   const from = "203.0.113.1";
   expect(await getOutcome(create(from))).toBe("storage_full");
   const key = new TokenKey();
-  const signed = verifyMessage(key.token, key.sign(descriptor(NOW)));
+  const signed = verifyMessage(key.token, signWith(key, descriptor(NOW)));
   await discovery.accept(key.token as Token, { ...signed, from, creator: () => ({ from }) });
   const { permanent, permanentLimit } = discovery.storage.state;
   expect(permanent / permanentLimit).toBeGreaterThan(0.9);

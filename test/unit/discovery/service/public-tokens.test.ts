@@ -8,6 +8,7 @@ import { createDiscovery } from "#discovery/service/service.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { getErrorCode } from "#lib/errors.ts";
+import { signFor } from "#test/support/sign-for-service.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { buildLongValue, getNodeId, NOW, request } from "../support/make.ts";
 import {
@@ -73,8 +74,12 @@ test("a signed cluster of nine with long host names fits, even if 22 machines an
   const { discovery, measure } = await open();
   const key = new TokenKey();
   const token = key.token as Token;
-  const send = (message: Unsigned) =>
-    discovery.accept(token, { ...verifyMessage(token, key.sign(message)), ...caller, creator: () => caller });
+  const send = async (message: Unsigned) =>
+    discovery.accept(token, {
+      ...verifyMessage(token, await signFor(discovery, key, message)),
+      ...caller,
+      creator: () => caller,
+    });
   const getMachine = (n: number) => {
     const name = `etcd-${n}.control-plane.production.eu-central-1.internal.example.com`;
     return { name, peerUrls: [`https://${name}:2380`, `https://[2001:db8:1234:5678::${n}]:2380`] };

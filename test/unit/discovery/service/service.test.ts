@@ -17,6 +17,7 @@ import { parseMessage } from "#discovery-api/signed/parse-message.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { signWith } from "#test/support/sign-for-service.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { STORE, selectByStore } from "#test/support/test-store.ts";
 import { HeldStore } from "../support/held-store.ts";
@@ -792,7 +793,7 @@ test.for([{ purpose: "deletion", time: NOW } as const, signedRegistration(NOW, 1
       return discovery.accept(token as Token, { message, envelope, from, creator: () => ({ from }) });
     };
     const victim = new TokenKey();
-    const created = await accept(victim.token, victim.sign(descriptor(NOW)));
+    const created = await accept(victim.token, signWith(victim, descriptor(NOW)));
     const { ownToken, envelope } = signWithForeignKey(victim.token, unsigned);
 
     for (const token of [victim.token, ownToken])

@@ -11,6 +11,7 @@ import { getErrorCode } from "#lib/errors.ts";
 import { Deployment, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { Machine } from "#test/sim/registry/machine.ts";
 import { listWrites } from "#test/sim/registry/memory-etcd.ts";
+import { signFor } from "#test/support/sign-for-service.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import {
   buildLongValue,
@@ -46,8 +47,8 @@ function create(discovery: Discovery, address: string, listed = 0) {
   return discovery.create({ size: listed || 3, caller: { from: address }, members });
 }
 
-function send(discovery: Discovery, key: TokenKey, message: Unsigned, address = from) {
-  const signed = verifyMessage(key.token, key.sign(message));
+async function send(discovery: Discovery, key: TokenKey, message: Unsigned, address = from) {
+  const signed = verifyMessage(key.token, await signFor(discovery, key, message));
   return discovery.accept(key.token as Token, {
     ...signed,
     from: address,

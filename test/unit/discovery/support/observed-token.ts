@@ -6,6 +6,7 @@ import { getDnsLabel } from "#discovery/rules/dns-label.ts";
 import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
+import { signForUrl } from "#test/support/sign-for-service.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { getStoreFlags, STORE } from "#test/support/test-store.ts";
 import { V3TestClient } from "../v3/client.ts";
@@ -101,7 +102,11 @@ export class ObservedToken {
   async sign(message: Unsigned): Promise<void> {
     this.name = this.#key.token;
     const hasSettings = message.purpose === "descriptor" || message.purpose === "report";
-    const envelope = this.#key.sign(hasSettings ? { ...message, ...this.#settings } : message);
+    const envelope = await signForUrl(
+      this.#service.url,
+      this.#key,
+      hasSettings ? { ...message, ...this.#settings } : message,
+    );
     await this.#fetch(`${this.path}?signed`, { method: "POST", body: JSON.stringify(envelope) });
   }
 
