@@ -1,8 +1,8 @@
 /** Tries every flag of every command with the accidents of typing, so a new flag is covered without a test of its own. */
 
 import { expect, test } from "vitest";
-import { parseCommandLaunch } from "#";
 import { ETCDCTL_DIALECT } from "#cli/ctl/command-line/etcdctl-dialect.ts";
+import { LOCAL_SITE } from "#cli/doctor/files/launch.ts";
 import { readNode } from "#cli/doctor/read-node.ts";
 import { checkSpelling } from "#cli/support/misspelt-variables.ts";
 import { findUnknownVariables } from "#cli/support/unknown-variables.ts";
@@ -186,7 +186,14 @@ test("a variable in another letter case counts as misspelt, and is not passed ov
 });
 
 test("doctor reports a stray character, but does not claim that etcd would reject it", () => {
-  const { findings } = readNode(parseCommandLaunch(["etcd", "--data-dir", "data\r"], {}));
+  const { findings } = readNode({
+    program: "etcd",
+    argv: ["--data-dir", "data\r"],
+    environment: {},
+    origin: "the command line",
+    site: LOCAL_SITE,
+    findings: [],
+  });
   expect(findings).toMatchObject([
     { code: "value_overruns", fix: expect.stringContaining("etcd takes it literally") },
   ]);
