@@ -75,20 +75,21 @@ export function chooseCluster(survey: Survey): Choice {
     );
   }
   const own = `this proxy's cluster ${formatId(clusterId)}`;
-  const view = findView(answers, clusterId);
-  if (isReported) return decide(view, `no member of ${own} answers`);
+  if (isReported) return decide(findView(answers, clusterId), `no member of ${own} answers`);
+  const { names = new Map<string, string>() } = survey;
+  const renamed = `no member of ${own} answers, and the members at its addresses have other names`;
+  const original = answers.filter(({ cluster }) => cluster === undefined || !isFoundedAnew(cluster, names));
+  const view = findView(original, clusterId);
+  if (view === undefined && original.length < answers.length) return decide(undefined, renamed);
   if (view !== undefined && hasStartedOver(view, voters))
     return decide(undefined, `a member of ${own} runs without the others, and may have lost its data`);
   if (view !== undefined || survey.isFirstStart) return decide(view, `no member of ${own} answers`);
   const successor = findSuccessor(saved, toAddress) ?? findSuccessor(listed, toAddress);
   if (successor === undefined) return decide(undefined, `no member of ${own} answers`);
-  const byAddress = (names: MemberNames): MemberNames =>
-    new Map([...names].map(([url, name]) => [toAddress(url), name]));
-  const isRestored = keepsNames(byAddress(survey.names ?? new Map()), byAddress(listNames(successor)));
-  return decide(
-    isRestored ? successor : undefined,
-    `no member of ${own} answers, and the members at its addresses have other names`,
-  );
+  const byAddress = (byUrl: MemberNames): MemberNames =>
+    new Map([...byUrl].map(([url, name]) => [toAddress(url), name]));
+  const isRestored = keepsNames(byAddress(names), byAddress(listNames(successor)));
+  return decide(isRestored ? successor : undefined, renamed);
 }
 
 /**
@@ -114,6 +115,7 @@ export function listNames({
  */
 export function findMismatch(own: Cluster, answer: PeerAnswer, clientUrl: string): string | undefined {
   if (!isRunning(answer) || answer.cluster.clusterId !== own.clusterId) return describeAnswer(answer);
+  if (isFoundedAnew(answer.cluster, listNames(own))) return `${answer.url} lists members with other names`;
   const { members } = answer.cluster;
   // Another program may have taken over a client port that the member has given up.
   if (!members.some(({ clientUrls }) => clientUrls.includes(clientUrl)))
@@ -153,6 +155,18 @@ type ToAddress = (url: string) => string;
 export function hasStartedOver(view: Cluster, votersBefore: number): boolean {
   const voterIds = listVoters(view).map(({ id }) => id);
   return votersBefore >= 3 && voterIds.length === 1 && computeClusterId(voterIds) === view.clusterId;
+}
+
+/**
+ * Founders with the same peer URLs and the same `--initial-cluster-token` get the same IDs, so only their names tell a new
+ * cluster from the old one. A member may also be renamed, which is why it takes several members, and all of them.
+ */
+function isFoundedAnew({ clusterId, members }: Cluster, before: MemberNames): boolean {
+  return (
+    members.length >= 2 &&
+    members.every((member) => !keepsNames(before, listNames({ members: [member] }))) &&
+    computeClusterId(members.map(({ id }) => id)) === clusterId
+  );
 }
 
 /** A wiped founder that restarts with its old flags reports the old cluster ID, but its member list has no client URLs. */

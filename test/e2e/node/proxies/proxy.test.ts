@@ -5,7 +5,13 @@ import { describe, expect, test } from "vitest";
 import { QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
-import { etcdctl, startMember, waitUntilHealthy, waitUntilReady } from "#test/support/lab/etcd.ts";
+import {
+  etcdctl,
+  type Member,
+  startMember,
+  waitUntilHealthy,
+  waitUntilReady,
+} from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
 import type { Program } from "#test/support/lab/program.ts";
@@ -92,6 +98,39 @@ describe.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_name, found) => {
     expect(kept).toMatchObject({ PeerURLs: members.map(({ peerUrl }) => peerUrl).toSorted() });
     const again = await startProxy(lab, "p1", ["--discovery", "http://127.0.0.1:9/gone"]);
     expect(await etcdctl(lab, etcd, [again.url], "2", DIRECT, "get", "/a")).toBe("two");
+  });
+
+  test("gets its proxy back after a restart, but another cluster on the same addresses does not", async (context) => {
+    const [lab, etcd] = openLab(context, found);
+    const places = await Promise.all(
+      [0, 1, 2].map(async () => ({ clientPort: await getFreePort(), peerPort: await getFreePort() })),
+    );
+    const formatList = (prefix: string): string =>
+      `--initial-cluster=${places.map(({ peerPort }, at) => `${prefix}${at}=http://127.0.0.1:${peerPort}`).join()}`;
+    const start = (prefix: string, token: string, at: number): Promise<Member> => {
+      const flags = [formatList(prefix), `--initial-cluster-token=${token}`];
+      return startMember(lab, etcd, { name: `${prefix}${at}`, ...places[at], flags });
+    };
+    let running = await Promise.all(places.map((_, at) => start("ours", "same", at)));
+    await waitUntilReady(running);
+    const quick = ["--proxy-failure-wait=500", "--proxy-refresh-interval=500"];
+    const proxy = await startProxy(lab, "p1", ["--proxy=on", formatList("ours"), ...quick]);
+    const askName = async (): Promise<string> =>
+      (await lab.run("curl", ["-s", `${proxy.url}/v2/stats/self`])).output;
+    const preferred = Number(/^\{"name":"ours(\d)/.exec(await askName())?.[1]);
+    await running[preferred]?.program.stop("SIGKILL");
+    await expect.poll(askName).toMatch(new RegExp(`^{"name":"ours[^${preferred}]`));
+    running[preferred] = await start("ours", "same", preferred);
+    await expect.poll(askName).toContain(`{"name":"ours${preferred}"`);
+
+    // With the same token, the new cluster even gets the same ID.
+    for (const token of ["another", "same"]) {
+      await Promise.all(running.map(({ program }) => program.stop("SIGKILL")));
+      running = await Promise.all(places.map((_, at) => start(token, token, at)));
+      await waitUntilReady(running);
+      const id = (await fetch(`${running[0]?.peerUrl}/members`)).headers.get("x-etcd-cluster-id");
+      await expect.poll(askName).toMatch(new RegExp(`other names.*belongs to cluster ${id}`));
+    }
   });
 
   test("is reached over TLS by the proxy, and a read-only proxy rejects writes", async (context) => {

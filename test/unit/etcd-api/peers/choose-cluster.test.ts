@@ -5,6 +5,7 @@ import {
   type Cluster,
   chooseCluster,
   findMismatch,
+  listNames,
   listPeerUrls,
   type PeerAnswer,
   type Survey,
@@ -219,4 +220,18 @@ test.each([
   const survey = { clusterId: 7n, names, addresses: ADDRESSES };
   expect(chooseCluster({ ...survey, saved: answers }).type).toBe(expected);
   expect(chooseCluster({ ...survey, saved: [], listed: answers }).type).toBe(expected);
+});
+
+test.each([
+  ["refuses founders that have its cluster's ID, but all have other names", "ab", "ab", "x y", "refuse"],
+  ["follows a member that has been renamed", "ab", "ab", "a y", "follow"],
+  ["follows a cluster of one that has been renamed", "a", "a", "x", "follow"],
+  ["follows the successors of its founders at the same addresses", "de", "ab", "x y", "follow"],
+])("a proxy %s", (_title, founders, urls, after, expected) => {
+  const clusterId = computeClusterId(parseCluster(`0/${founders}`).members.map(({ id }) => id));
+  const own = parseCluster(`${clusterId}/${urls}`);
+  const members = own.members.map((each, at) => ({ ...each, name: after.split(" ")[at] ?? "" }));
+  const answer = { url: "a", cluster: { clusterId, members } };
+  expect(chooseCluster({ clusterId, names: listNames(own), saved: [answer] }).type).toBe(expected);
+  expect(findMismatch(own, answer, "a-clients") === undefined ? "follow" : "refuse").toBe(expected);
 });
