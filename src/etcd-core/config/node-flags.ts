@@ -93,11 +93,15 @@ const GROUPS = {
       "peer URLs to advertise to other members; follows --listen-peer-urls if that names one address",
       DEFAULT_PEER_URL,
     ),
-    "initial-cluster": text(
-      "names and peer URLs of the initial members",
-      `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`,
-      "NAME=URL",
-    ),
+    // The list is parsed later, by etcd's rules: white space around a URL is dropped, and around a name it counts.
+    "initial-cluster": {
+      ...text(
+        "names and peer URLs of the initial members",
+        `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`,
+        "NAME=URL",
+      ),
+      isVerbatim: true,
+    },
     "initial-cluster-state": goChoice(
       "create a new cluster, or join an existing one",
       ["new", "existing"],

@@ -28,7 +28,7 @@ export function parseText(flag: Flag<unknown>, text: string): unknown {
   if (clean === text || isVerbatim(flag)) return flag.parse(text);
   const hasComment = COMMENT.test(text);
   // White space is never part of a URL, and a Kubernetes Secret often ends with a line break.
-  const value = flag.parse(/^(?:NAME=)?URL$/.test(flag.placeholder) && !hasComment ? clean : text);
+  const value = flag.parse(flag.placeholder === "URL" && !hasComment ? clean : text);
   if (isParsedAs(flag, clean, value)) return value;
   const problem = hasComment
     ? "the comment would be part of the value; put it on a line of its own"

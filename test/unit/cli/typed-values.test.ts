@@ -106,6 +106,7 @@ test("passwords, commands, the prefixes of keys and the places of existing backu
     "discovery-password",
     "exec",
     "from-cluster",
+    "initial-cluster",
     "join-url",
     "log-rotation-config-json",
     "new-user-password",
@@ -164,8 +165,7 @@ test.for<[string, string, string]>([
 
 test("a URL or a list may end with a line break, as in a Kubernetes Secret or a YAML block", () => {
   const lines = settings.filter(
-    ({ name, command }) =>
-      command === "quorate node" && /^(?:discovery|initial-cluster|listen-peer-urls)$/.test(name),
+    ({ name, command }) => command === "quorate node" && /^(?:discovery|listen-peer-urls)$/.test(name),
   );
   expect(lines.map((setting) => readVariable(setting, "http://10.0.0.1:2380\n"))).toEqual(
     lines.map(({ flag }) => flag.parse("http://10.0.0.1:2380")),
