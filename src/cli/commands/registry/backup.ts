@@ -1,4 +1,5 @@
 /** `quorate registry backup`: backs up the discovery service's registry while the service runs, and fetches such backups. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -26,6 +27,7 @@ import { type FlagValues, type MergedGroups, text, withoutVariable } from "#lib/
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { findRegistry, REGISTRY_FLAGS } from "./find-registry.ts";
 
@@ -144,7 +146,7 @@ async function readBackups({ backupFrom: from, secretFile, time }: Values, file?
     if (!hasCode(cause, "backup_damaged")) throw cause;
     const older = await store.findIntact(all.filter((each) => each.time < newest.time));
     const advice = older
-      ? `for the newest intact backup before it, use --time ${formatTime(older.time)}`
+      ? `for the newest intact backup before it, use --time ${quoteForShell(formatTime(older.time))}`
       : "no older backup is intact";
     throw new RefusedError("backup_damaged", toProblem(cause).problem, { advice, cause });
   }
