@@ -83,6 +83,8 @@ class Stranger {
   async post(key: TokenKey, purpose: Unsigned["purpose"], fields: object): Promise<void> {
     const message = { ...fields, purpose, time: Date.now() } as Unsigned;
     const path = `/${key.token}?signed`;
+    // The challenge of a new token depends on `--public-url`, and comes with the status 404.
+    if (!this.challenges.has(path)) await this.send("GET", path).catch(() => undefined);
     await this.send("POST", path, JSON.stringify(signWith(key, message, this.challenges.get(path))));
   }
 }

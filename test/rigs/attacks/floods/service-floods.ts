@@ -255,11 +255,12 @@ export async function fillService({ port }: Victim, maxSize: number): Promise<Fa
   const token = await createLargeToken(port);
   const key = new TokenKey();
   const time = Date.now();
-  const descriptor = JSON.stringify(
-    signWith(key, { purpose: "descriptor", size: 3, time, foundUntil: time + 1e7 }),
-  );
-  await sendOk({ port, method: "POST", path: `/${key.token}?signed` }, descriptor);
-  const { headers } = await send({ port, path: `/${key.token}?signed` });
+  const path = `/${key.token}?signed`;
+  const readChallenge = async (): Promise<string> =>
+    String((await send({ port, path })).headers[CHALLENGE_HEADER]);
+  const message = { purpose: "descriptor", size: 3, time, foundUntil: time + 1e7 } as const;
+  const descriptor = JSON.stringify(signWith(key, message, await readChallenge()));
+  await sendOk({ port, method: "POST", path }, descriptor);
   const domain = await fetchDomain(port, token);
   const waiting = await createToken(port, 3);
   const registration = { port, method: "PUT", path: `/${waiting}/${FOUNDER.id}`, headers: FORM };
@@ -268,7 +269,7 @@ export async function fillService({ port }: Victim, maxSize: number): Promise<Fa
     waiting,
     founderIndex: /"createdIndex":(\d+)/.exec(founder)?.[1] ?? "",
     secret: key.reveal(),
-    challenge: String(headers[CHALLENGE_HEADER]),
+    challenge: await readChallenge(),
     token,
     domain,
     zone: domain.slice(domain.indexOf(".") + 1),
