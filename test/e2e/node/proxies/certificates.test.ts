@@ -77,7 +77,8 @@ test.concurrent("a proxy only presents its certificate for clients without one i
 });
 
 test.concurrent("a proxy needs no flag if only the peers demand a certificate", async (context) => {
+  const { expect } = context;
   const { tls, peerTls, startProxy } = await openSite(context, false);
   for (const flags of [tls, peerTls])
-    context.expect(await (await startProxy(["node"], flags)).ctl("get secret")).toContain("hunter2");
+    expect(await (await startProxy(["node"], flags)).ctl("get secret")).toContain("hunter2");
 });
