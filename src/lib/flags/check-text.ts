@@ -32,7 +32,7 @@ export function parseText(flag: Flag<unknown>, text: string): unknown {
   if (isParsedAs(flag, clean, value)) return value;
   const problem = hasComment
     ? "the comment would be part of the value; put it on a line of its own"
-    : /\r$/.test(text)
+    : text.endsWith("\r")
       ? "it ends with a carriage return; save the file that sets it with Unix line endings"
       : "it begins or ends with white space; remove that";
   const rename = flag.placeholder.includes("DIR") ? ", and rename the directory if it exists" : "";

@@ -30,9 +30,23 @@ const own = settings.filter(({ dialect }) => dialect === QUORATE_DIALECT);
 
 /** Add a value here if a new flag accepts none of them. */
 const SAMPLES = [
-  ...["/srv/my data/a#1", "a.example.com", "http://10.0.0.1:2380", "https://a.example", "10.0.0.1:53"],
-  ...["10.0.0.1", "ops@example.com", "1", "1h", "true", "02:00-04:00", "conf", "0a1b", "/a/", "infra1"],
-  ...["StopGRPCServiceOnDefrag=true", "203.0.113.0/24"],
+  "/srv/my data/a#1",
+  "a.example.com",
+  "http://10.0.0.1:2380",
+  "https://a.example",
+  "10.0.0.1:53",
+  "10.0.0.1",
+  "ops@example.com",
+  "1",
+  "1h",
+  "true",
+  "02:00-04:00",
+  "conf",
+  "0a1b",
+  "/a/",
+  "infra1",
+  "StopGRPCServiceOnDefrag=true",
+  "203.0.113.0/24",
 ];
 
 const REJECTED = "rejected";
