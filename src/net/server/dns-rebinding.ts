@@ -1,6 +1,6 @@
 /**
  * A website can point its own name at this machine, and is then the same origin as our server (DNS rebinding, CVE-2018-5702).
- * The request still has that name as its Host. With TLS, the browser would reject our certificate for it. Pure.
+ * The request still has that name as its Host. With TLS, the browser would reject our certificate for it.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
