@@ -129,8 +129,9 @@ test("an empty list of URLs falls back to the default", () => {
   expect(goUrls("").parse("")).toEqual([]);
 });
 
-test("an origins flag accepts * or URLs, and rejects an empty value", () => {
+test("an origins flag accepts *, URLs or none, and rejects a bare host", () => {
   expect(goOrigins("").parse("*")).toEqual(["*"]);
   expect(goOrigins("").parse("https://b:1,http://a:2")).toEqual(["http://a:2", "https://b:1"]);
-  expect(() => goOrigins("").parse("")).toThrow("URL scheme must be");
+  expect(goOrigins("").parse("")).toEqual([]);
+  expect(() => goOrigins("").parse("example.com")).toThrow("URL scheme must be");
 });
