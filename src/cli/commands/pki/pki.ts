@@ -68,7 +68,9 @@ const pkiRevoke = defineCommand({
       new Date(),
     );
     for (const file of files)
-      printNote(`revoked ${file}; copy ${listRevocationFiles(authority).join(" and ")} to every member and proxy`);
+      printNote(
+        `revoked ${file}; copy ${listRevocationFiles(authority).join(" and ")} to every member and proxy`,
+      );
     return 0;
   },
 });

@@ -1,8 +1,10 @@
 /** Sends every request that `/openapi.json` describes, and compares the service's behaviour with that document. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { NEW_PARAMETERS } from "#discovery/http/new.ts";
 import { toBearerHeader } from "#discovery-api/client/http/token-service.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { must } from "#lib/assert.ts";
@@ -179,7 +181,10 @@ test("every described operation succeeds as described, and reads exactly its des
       ]);
       // A poll for the size is rejected, and only the registry can tell a custom token from a member's key.
       const custom = path.startsWith("/v2") ? ["recursive"] : [];
-      const ignored = method === "get" ? ["wait", "waitIndex", ...custom] : UNSUPPORTED;
+      // The edit of one member reads the token's parameters only to reject them.
+      const rejected =
+        name === "PUT /{token}/members/{name}" ? Object.keys(NEW_PARAMETERS.entries) : UNSUPPORTED;
+      const ignored = method === "get" ? ["wait", "waitIndex", ...custom] : rejected;
       const real = [...(read.get(name) ?? [])].filter((it) => described.has(it) || !ignored.includes(it));
       expect([name, new Set(real)]).toEqual([name, described]);
     }

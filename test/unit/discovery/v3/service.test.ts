@@ -152,8 +152,8 @@ describe("a v3 range", () => {
         "nobody",
         /^5 this custom token does not exist.* replace this member .*: etcdctl put \/_etcd\/registry\/nobody\/_config\/size 3$/,
       ],
-      ["a".repeat(32), /^5 no such token: .*curl "http:\/\/127\.0\.0\.1:(?!8087\b)\d+\/new/],
-      [token, /^5 this token was deleted at .*curl "http:\/\/127\.0\.0\.1:(?!8087\b)\d+\/new/],
+      ["a".repeat(32), /^5 no such token: .*curl 'http:\/\/127\.0\.0\.1:(?!8087\b)\d+\/new/],
+      [token, /^5 this token was deleted at .*curl 'http:\/\/127\.0\.0\.1:(?!8087\b)\d+\/new/],
       [
         `http:/quorate.test/${token}`,
         new RegExp(`^5 expected a token, not a discovery URL; use --discovery-token ${token}$`),
