@@ -16,9 +16,10 @@ import { toLegacyCertificate } from "#lib/node-tls.ts";
 export function matchesHost(certificate: X509Certificate, host: string): boolean {
   const bare = host.startsWith("[") && host.endsWith("]") ? host.slice(1, -1) : host;
   if (isIP(bare) !== 0) return certificate.checkIP(withoutZone(bare)) !== undefined;
-  // Go ignores the dot that ends an absolute name, but OpenSSL does not.
-  const name = bare.replace(/\.$/, "");
-  return certificate.checkHost(name, { subject: "never", partialWildcards: false }) !== undefined;
+  // OpenSSL's own check would reject an absolute name, `*.internal`, and a wildcard for a name with an underscore.
+  const name = bare.toLowerCase().replace(/\.$/, "");
+  const patterns = [name, name.replace(/^[\w-]+(?=\.)/, "*")];
+  return parseAlternativeNames(certificate).dns.some((each) => patterns.includes(each.toLowerCase()));
 }
 
 /** Matches consecutive entries without gaps. Node writes a name that contains a comma or quote as a JSON string. */

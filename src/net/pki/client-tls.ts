@@ -12,7 +12,7 @@ import {
 } from "./certificate-names.ts";
 import { checkKeyPair, type KeyPairFiles, parsePemCertificate } from "./key-pair.ts";
 import { loadWithReload } from "./reloading.ts";
-import { checkContext, DEFAULT_PROTOCOL, type TlsProtocol } from "./secure-context.ts";
+import { allowShortKeys, checkContext, DEFAULT_PROTOCOL, type TlsProtocol } from "./secure-context.ts";
 import type { ClientTls, TlsFiles } from "./tls.ts";
 import { loadSystemAuthorities } from "./trust.ts";
 
@@ -46,6 +46,7 @@ export function openClientTls(options: ClientTlsOptions, logger?: Logger): Clien
         // An intermediate CA is trusted without its root, as in Go.
         allowPartialTrustChain: true,
         ...protocol,
+        ciphers: allowShortKeys(protocol.ciphers),
       };
       if (trustedCaFile !== undefined && ca !== undefined) parsePemCertificate(trustedCaFile, ca);
       if (paths.length > 0) checkContext(settings, paths);

@@ -14,6 +14,11 @@ export interface TlsProtocol {
 
 export const DEFAULT_PROTOCOL: TlsProtocol = { minVersion: "TLSv1.2" };
 
+/** Returns `ciphers` with OpenSSL's security level 1, because etcd accepts RSA keys of 1,024 bits. Node's default is level 2. */
+export function allowShortKeys(ciphers = loadNodeTls().DEFAULT_CIPHERS): string {
+  return `${ciphers}:@SECLEVEL=1`;
+}
+
 /** Checks that OpenSSL accepts the options. @throws EnvironmentError naming `paths` if it does not. */
 export function checkContext(options: SecureContextOptions, paths: readonly string[]): void {
   try {

@@ -3,17 +3,11 @@ import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 import type { Logger } from "pino";
 import { type AllowedNames, createNameCheck } from "./certificate-names.ts";
-import {
-  checkKeyPair,
-  findMissingIssuer,
-  type KeyPairFiles,
-  parsePemCertificate,
-  parsePemCertificates,
-} from "./key-pair.ts";
+import { checkKeyPair, isSignedBy, type KeyPairFiles, parsePemCertificates } from "./key-pair.ts";
 import { loadWithReload } from "./reloading.ts";
 import { checkRemoteHost } from "./remote-host.ts";
 import { checkNotRevoked, openRevocations } from "./revocation.ts";
-import { checkContext, DEFAULT_PROTOCOL, type TlsProtocol } from "./secure-context.ts";
+import { allowShortKeys, checkContext, DEFAULT_PROTOCOL, type TlsProtocol } from "./secure-context.ts";
 import type { ServerTls } from "./tls.ts";
 import { loadSystemAuthorities } from "./trust.ts";
 
@@ -41,14 +35,14 @@ export function openServerTls(options: ServerTlsOptions, logger: Logger): Server
   const material = loadWithReload(
     paths,
     ([cert = Buffer.alloc(0), key = Buffer.alloc(0), ca]): SecureContextOptions => {
+      const authorities = trustedCaFile && ca && listAuthorities(trustedCaFile, ca);
       const settings = {
         ...checkKeyPair(files, { cert, key }, logger),
-        ...(clientCertAuth && { ca: ca ?? loadSystemAuthorities() }),
+        ...(clientCertAuth && { ca: authorities || loadSystemAuthorities() }),
         ...protocol,
+        ciphers: allowShortKeys(protocol.ciphers),
       };
-      if (trustedCaFile !== undefined && ca !== undefined) parsePemCertificate(trustedCaFile, ca);
       checkContext(settings, paths);
-      if (trustedCaFile !== undefined && ca !== undefined) warnIfRootMissing(trustedCaFile, ca, logger);
       return settings;
     },
     logger,
@@ -56,14 +50,31 @@ export function openServerTls(options: ServerTlsOptions, logger: Logger): Server
   return { clientCertAuth, material, admit: createAdmissionCheck(options, clientCertAuth, logger) };
 }
 
-/** Go trusts an intermediate CA by itself, but Node's server needs the chain up to the root. */
-function warnIfRootMissing(path: string, pem: Buffer, logger: Logger): void {
-  const missing = findMissingIssuer(parsePemCertificates(path, pem));
-  if (missing === undefined) return;
-  logger.warn(
-    { "trusted-ca-file": path, missing },
-    "clients will be rejected: append the missing issuer's certificate to the trusted CA file",
+const CLIENT_USAGE = "1.3.6.1.5.5.7.3.2";
+/** What `openssl x509 -addtrust clientAuth` appends to a certificate: a sequence with a list of that one usage. */
+const TRUST_FOR_CLIENTS = Buffer.from("300c300a06082b06010505070302", "hex");
+
+/**
+ * Go trusts an intermediate CA without its root. Node's server ignores
+ * `allowPartialTrustChain`, but OpenSSL also ends a chain at a certificate that is marked as trusted.
+ */
+function listAuthorities(path: string, pem: Buffer): (string | Buffer)[] {
+  const certificates = parsePemCertificates(path, pem);
+  // The mark also overrides the certificate's own usages, which Go checks.
+  const unrooted = certificates.filter(
+    (each) =>
+      each.ca &&
+      !certificates.some((other) => isSignedBy(each, other)) &&
+      (each.keyUsage?.includes(CLIENT_USAGE) ?? true),
   );
+  const marked = unrooted.map(({ raw }) => {
+    const body = Buffer.concat([raw, TRUST_FOR_CLIENTS])
+      .toString("base64")
+      .replaceAll(/.{1,64}/g, "$&\n");
+    return `-----BEGIN TRUSTED CERTIFICATE-----\n${body}-----END TRUSTED CERTIFICATE-----\n`;
+  });
+  // Of two copies of a certificate, OpenSSL keeps the first.
+  return [...marked, pem];
 }
 
 function createAdmissionCheck(

@@ -1,6 +1,8 @@
 /** Decides which CAs verify a server outside the cluster. docs/reference/outgoing-requests.md has the rules for users. */
+
 import type { SecureContextOptions } from "node:tls";
 import { loadNodeTls } from "#lib/node-tls.ts";
+import { allowShortKeys } from "./secure-context.ts";
 
 let trustStore: string[] | undefined;
 
@@ -19,10 +21,13 @@ export function loadSystemAuthorities(): string[] {
  * `NODE_EXTRA_CA_CERTS`. They are listed explicitly because Node's default ignores the system's CAs.
  * @param ca The content of a CA file that the user has named. It replaces all other CAs.
  */
-export function chooseTrust(ca?: Buffer): Pick<SecureContextOptions, "ca" | "allowPartialTrustChain"> {
-  // Like Go and curl, we trust every certificate in the file, even if it is not a root.
-  if (ca !== undefined) return { ca, allowPartialTrustChain: true };
+export function chooseTrust(
+  ca?: Buffer,
+): Pick<SecureContextOptions, "ca" | "allowPartialTrustChain" | "ciphers"> {
+  // Like Go and curl, we trust every listed certificate, even if it is not a root.
+  if (ca !== undefined) return { ca, allowPartialTrustChain: true, ciphers: allowShortKeys() };
   // In a clone, the public API may run under Node 18 or 20. They cannot list CAs, and use their default ones.
   if (!Object.hasOwn(loadNodeTls(), "getCACertificates")) return {};
-  return { ca: [...loadSystemAuthorities(), ...loadNodeTls().getCACertificates("extra")] };
+  const authorities = [...loadSystemAuthorities(), ...loadNodeTls().getCACertificates("extra")];
+  return { ca: authorities, allowPartialTrustChain: true };
 }

@@ -32,6 +32,13 @@ describe("host name matching (needs openssl)", () => {
     });
   });
 
+  test("accepts the wildcards that Go accepts, and OpenSSL does not", () => {
+    const one = certificate("c", "DNS:*.internal,DNS:*.my_team.svc");
+    const hosts = ["etcd.internal", "etcd_1.internal", "a.my_team.svc"];
+    expect(hosts.filter((host) => matchesHost(one, host))).toEqual(hosts);
+    expect(["internal", ".internal", "a.b.internal"].filter((host) => matchesHost(one, host))).toEqual([]);
+  });
+
   test("ignores the common name, even without alternative names", () => {
     const one = certificate("a.test", "");
     expect(matchesHost(one, "a.test")).toBe(false);
