@@ -2,19 +2,25 @@
  * etcd bootstraps through common name servers, configured with the files in deploy/dns. BIND and Knot serve the
  * delegating parent zone. BIND, unbound, dnsmasq, CoreDNS and systemd-resolved act as the machine's resolver.
  */
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd35, type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
-import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import { Machine, openHub, probeMachines } from "#test/support/lab/machine.ts";
+import { namespaces, openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { copyDeployFile, DEPLOY } from "./files.ts";
+import { FORWARDING, prepareResolved, RESOLVED_PLACES, resolvedTools } from "./resolved.ts";
 
 const QUORATE = "192.0.2.53";
 const SERVER = "192.0.2.1";
+const UPSTREAM = "192.0.2.3";
+/** Names that a resolver must keep asking its upstream about. The last two only look like the service's. */
+const OTHER_NAMES = ["www.example.org", "git.corp.internal", "x.mydiscovery.internal"];
+const OTHER_ADDRESS = "93.184.216.34";
 const MEMBER = "10.0.1.10";
 const DELEGATED = "d.example.com";
 const FORWARDED = "discovery.internal";
@@ -23,6 +29,7 @@ interface Kind {
   readonly program: string;
   /** The folders to search if the program is not on the PATH. */
   readonly places?: readonly string[];
+  readonly needs?: Found<unknown>;
   /** The quorate zones that it resolves. */
   readonly zones: readonly string[];
   /**
@@ -52,7 +59,8 @@ const bind: Kind = {
       "named.conf",
       // The root servers are unreachable here, so it cannot fetch DNSSEC keys.
       `options { directory "${lab.dir}"; pid-file none; session-keyfile none; dnssec-validation no;
-  listen-on { ${SERVER}; }; listen-on-v6 { none; }; allow-recursion { any; }; };
+  listen-on { ${SERVER}; }; listen-on-v6 { none; }; allow-recursion { any; };
+  forwarders { ${UPSTREAM}; }; forward only; };
 controls { };
 include "${file}";\n`,
     );
@@ -76,6 +84,9 @@ const unbound: Kind = {
   directory: "${lab.dir}"
   pidfile: ""
   use-syslog: no
+forward-zone:
+  name: "."
+  forward-addr: ${UPSTREAM}
 remote-control:
   control-enable: no
 include: "${copyDeployFile(lab, "dns/unbound.conf")}"\n`,
@@ -92,7 +103,15 @@ const dnsmasq: Kind = {
     const machine = [`--listen-address=${SERVER}`, "--bind-interfaces", "--no-resolv", "--stop-dns-rebind"];
     return {
       check: ["dnsmasq", "--test", file],
-      run: [program, "--keep-in-foreground", "--user=root", "--pid-file=", file, ...machine],
+      run: [
+        program,
+        "--keep-in-foreground",
+        "--user=root",
+        "--pid-file=",
+        file,
+        ...machine,
+        `--server=${UPSTREAM}`,
+      ],
     };
   },
 };
@@ -102,44 +121,40 @@ const coredns: Kind = {
   zones: [FORWARDED],
   prepare(lab, program) {
     const block = readFileSync(join(DEPLOY, "dns/Corefile"), "utf8");
+    const own = `. {\n    forward . ${UPSTREAM}\n}\n`;
     // The service has port 53 of another address in this namespace, so CoreDNS must not listen on all of them.
-    const config = write(lab, "Corefile", block.replace("{\n", `{\n    bind ${SERVER}\n`));
+    const config = write(lab, "Corefile", `${own}${block}`.replaceAll("{\n", `{\n    bind ${SERVER}\n`));
     return { run: [program, "-conf", config] };
   },
 };
 
-/** Provides the settings, user and state folder that systemd-resolved expects on a machine. */
-const RESOLVED = `set -e
-mount --bind "$FILES" /etc/systemd
-mount --bind "$FILES/passwd" /etc/passwd
-mount --bind "$FILES/group" /etc/group
-mount -t tmpfs tmpfs /run
-mkdir -p /run/systemd/resolve
-# With nothing but loopback it takes the network for down.
-ip link add uplink type veth peer name beyond
-ip address add 192.0.2.2/24 dev uplink
-ip link set beyond up
-ip link set uplink up
-exec "$0"`;
-
 const resolved: Kind = {
   program: "systemd-resolved",
-  places: ["/lib/systemd", join(DEPLOY, "../.cache")],
+  places: RESOLVED_PLACES,
+  needs: resolvedTools,
   zones: [FORWARDED],
-  prepare(lab, program) {
-    const folder = join(lab.dir, "resolved.conf.d");
-    mkdirSync(folder);
-    renameSync(copyDeployFile(lab, "dns/resolved.conf"), join(folder, "quorate.conf"));
-    writeFileSync(join(folder, "machine.conf"), `[Resolve]\nDNSStubListenerExtra=${SERVER}\n`);
-    write(lab, "passwd", "systemd-resolve:x:0:0::/:/bin/false\n");
-    write(lab, "group", "systemd-resolve:x:0:\n");
-    return { run: ["env", `FILES=${lab.dir}`, "unshare", "--mount", "sh", "-c", RESOLVED, program] };
-  },
+  prepare: (lab, program) => ({
+    run: prepareResolved(lab, program, { upstream: UPSTREAM, settings: `DNSStubListenerExtra=${SERVER}` }),
+  }),
 };
+
+/** Starts the name server behind the resolver, which knows every name but those of the service. */
+function startUpstream(lab: Lab, program: string, place: Place): void {
+  const flags = [
+    "--keep-in-foreground",
+    "--user=root",
+    "--pid-file=",
+    "--conf-file=/dev/null",
+    "--no-resolv",
+  ];
+  const names = OTHER_NAMES.map((name) => `--address=/${name}/${OTHER_ADDRESS}`);
+  const listen = [`--listen-address=${UPSTREAM}`, "--bind-interfaces", "--local=/#/"];
+  lab.start("upstream", program, [...flags, ...listen, ...names], { place });
+}
 
 /** A namespace whose resolver is the server's address. */
 async function openResolverNamespace(lab: Lab): Promise<Place> {
-  return openNamespace(lab, { addresses: [QUORATE, SERVER, MEMBER], nameserver: SERVER });
+  return openNamespace(lab, { addresses: [QUORATE, SERVER, UPSTREAM, MEMBER], nameserver: SERVER });
 }
 
 const requireNamespaces = <T>(found: Found<T>): Found<T> =>
@@ -156,10 +171,11 @@ async function query(lab: Lab, place: Place, ...question: readonly string[]): Pr
 
 const KINDS = [bind, unbound, dnsmasq, coredns, resolved];
 
-test.for(KINDS)("etcd boots through $program", async (kind, context) => {
-  const [lab, [program, [etcd]]] = openLab(
+test.for(KINDS)("etcd boots through $program, which still resolves other names", async (kind, context) => {
+  const tools = requireBoth(findProgram("dnsmasq"), requireBoth(dig, kind.needs ?? dig));
+  const [lab, [program, [etcd, [upstream]]]] = openLab(
     context,
-    requireNamespaces(requireBoth(findProgram(kind.program, kind.places), requireBoth(etcd35, dig))),
+    requireNamespaces(requireBoth(findProgram(kind.program, kind.places), requireBoth(etcd35, tools))),
   );
   const { check, run } = kind.prepare(lab, program);
   if (check !== undefined) {
@@ -168,6 +184,7 @@ test.for(KINDS)("etcd boots through $program", async (kind, context) => {
   }
 
   const place = await openResolverNamespace(lab);
+  startUpstream(lab, upstream, place);
   const flags = ["--dns-zone", kind.zones.join(","), "--dns-name-server-address", QUORATE];
   const service = await Quorate.start(lab, { place, port: 8087, dns: `${QUORATE}:53`, flags });
   const [command, ...args] = run;
@@ -190,6 +207,38 @@ test.for(KINDS)("etcd boots through $program", async (kind, context) => {
     await member.waitForOutput(READY);
     await member.stop("SIGKILL");
   }
+  for (const name of OTHER_NAMES) expect(await query(lab, place, "+short", name)).toBe(OTHER_ADDRESS);
+});
+
+// systemd-resolved sends a link's queries through that link unless the server is on this machine, so the service must be on another.
+test("systemd-resolved asks a service on another machine about its zone only, and keeps it from containers", async (context) => {
+  const tools = requireBoth(resolvedTools, requireBoth(dig, probeMachines(UNSHARE)));
+  const [lab, [program, [[, [, upstream]]]]] = openLab(
+    context,
+    requireBoth(findProgram("systemd-resolved", RESOLVED_PLACES), tools),
+  );
+  const place = await openHub(lab);
+  await lab.ok("sh", ["-ec", `for each in ${SERVER} ${UPSTREAM}; do ip address add $each dev lo; done`], {
+    place,
+  });
+  startUpstream(lab, upstream, place);
+  const machine = new Machine(lab, "service", "10.0.0.53", place);
+  await machine.plugIn();
+  await Quorate.start(lab, { place: machine, port: 8087, dns: `${machine.address}:53` });
+  const [command, ...args] = prepareResolved(lab, program, {
+    upstream: UPSTREAM,
+    settings: `DNSStubListenerExtra=${SERVER}`,
+    replaced: { [QUORATE]: machine.address },
+  });
+  const resolver = lab.start("systemd-resolved", command, args, { place });
+  await resolver.waitForOutput(FORWARDING);
+  expect(resolver.output.match(/(?<=^nameserver ).*/gm)).toEqual([UPSTREAM]);
+  expect(await query(lab, place, "+short", `ns.${FORWARDED}`)).toBe(machine.address);
+
+  // A query that also went to the service would now wait for it, or get its refusal.
+  await machine.unplug();
+  expect(await query(lab, place, "missing.example.org")).toContain("status: NXDOMAIN");
+  for (const name of OTHER_NAMES) expect(await query(lab, place, "+short", name)).toBe(OTHER_ADDRESS);
 });
 
 test("Knot refers queries for the delegated zone to quorate", async (context) => {

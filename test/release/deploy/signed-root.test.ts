@@ -2,15 +2,16 @@
  * The files in deploy/dns with resolvers that validate DNSSEC. The real root zone is signed, and proves that `internal.`
  * does not exist, so a resolver has a reason to reject a forwarded zone. Knot plays that root here.
  */
-import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
+import { findProgram, QUORATE, requireBoth, requireFound } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { copyDeployFile, DEPLOY } from "./files.ts";
+import { FORWARDING, prepareResolved, resolvedTools } from "./resolved.ts";
 
 const RESOLVER = "192.0.2.1";
 const ROOT = "192.0.2.2";
@@ -149,38 +150,20 @@ test("a validating dnsmasq resolves the zone", async (context) => {
   expect(await lookUpMember()).toContain(MEMBER);
 });
 
-/** Gives systemd-resolved its settings, its user, and a link whose name server is responsible for all other names. */
-const RESOLVED = `set -e
-mount --bind "$FILES" /etc/systemd
-mount --bind "$FILES/passwd" /etc/passwd
-mount --bind "$FILES/group" /etc/group
-mount -t tmpfs tmpfs /run
-mkdir -p /run/systemd/resolve /run/systemd/netif/links
-ln -s "$FILES" /run/dnssec-trust-anchors.d
-ip link add uplink index 77 type veth peer name beyond
-ip address add 192.0.2.9/24 dev uplink
-ip link set beyond up
-ip link set uplink up
-printf 'ADMIN_STATE=configured\\nOPER_STATE=routable\\nDNS=${UPSTREAM}\\nROUTE_DOMAINS=.\\n' > /run/systemd/netif/links/77
-exec "$0"`;
-
-test.for([
-  { zone: "discovery.internal", needs: "no exception" },
-  { zone: "discovery.acme", needs: "a negative trust anchor" },
-])("a validating systemd-resolved resolves $zone with $needs", async ({ zone, needs }, context) => {
-  const internet = await openInternet(context, "systemd-resolved", zone);
-  const { lab, place, program, write, anchor } = internet;
-  await internet.startUnbound(UPSTREAM);
-  const folder = join(lab.dir, "resolved.conf.d");
-  mkdirSync(folder);
-  const file = copyDeployFile(lab, "dns/resolved.conf", { "discovery.internal": zone });
-  renameSync(file, join(folder, "quorate.conf"));
-  write("resolved.conf.d/machine.conf", `[Resolve]\nDNSStubListenerExtra=${RESOLVER}\nDNSSEC=yes\n`);
-  write("passwd", "systemd-resolve:x:0:0::/:/bin/false\n");
-  write("group", "systemd-resolve:x:0:\n");
-  write("root.positive", `. IN DS ${anchor}\n`);
-  if (needs !== "no exception") write("quorate.negative", `${zone}\n`);
-  const args = ["--mount", "sh", "-c", RESOLVED, program];
-  lab.start("systemd-resolved", "unshare", args, { place, env: { FILES: lab.dir } });
-  expect(await internet.lookUpMember()).toContain(MEMBER);
-});
+test.for(["discovery.internal", "discovery.acme"])(
+  "a validating systemd-resolved resolves %s, and still validates other names",
+  async (zone, context) => {
+    requireFound(context, resolvedTools);
+    const internet = await openInternet(context, "systemd-resolved", zone);
+    const { lab, place, program, write, anchor } = internet;
+    await internet.startUnbound(UPSTREAM);
+    write("root.positive", `. IN DS ${anchor}\n`);
+    const [command, ...args] = prepareResolved(lab, program, {
+      upstream: UPSTREAM,
+      settings: `DNSStubListenerExtra=${RESOLVER}\nDNSSEC=yes`,
+      replaced: { "discovery.internal": zone },
+    });
+    await lab.start("systemd-resolved", command, args, { place }).waitForOutput(FORWARDING);
+    expect(await internet.lookUpMember()).toContain(MEMBER);
+  },
+);

@@ -62,10 +62,6 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
       mode: 0o755,
     });
   }
-  if (markdown.includes("./systemd-resolved")) {
-    const resolved = findProgram("systemd-resolved", ["/lib/systemd", join(ROOT, ".cache")]);
-    symlinkSync(requireFound(context, resolved), join(lab.dir, "systemd-resolved"));
-  }
   const variables = { ...PATIENT_VARIABLES, NEWEST_ETCD };
   if (/^\$ tofu /m.test(markdown)) {
     const programs = requireFound(context, automation);
