@@ -3,7 +3,7 @@
 import type { Logger } from "pino";
 import { EnvironmentError } from "#lib/errors.ts";
 import { ExpiryClock, type ExpiryClockOptions } from "#lib/expiry-clock.ts";
-import type { Slot } from "#lib/limits/fair-slots.ts";
+import { FairSlots, type Slot } from "#lib/limits/fair-slots.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { RegistryVersion } from "../registry/journal.ts";
@@ -30,6 +30,8 @@ export type TokenLookup =
 /** One step of a search ends after this many reads or bytes, even without a match. */
 const READS_MAX = 50;
 const READ_BYTES_MAX = 16 * 1024 * 1024;
+/** Further searches wait, because each one holds that many bytes and a page of the store. */
+const SEARCHES_MAX = 2;
 /** A request that waits for its turn may keep a cluster of up to this size, which its charge in the memory budget covers. */
 const KEPT_BYTES_MAX = 8 * 1024;
 
@@ -40,6 +42,8 @@ export class LiveTokens {
   readonly #rules: Rules;
   readonly #clock: ExpiryClock;
   readonly #stopping: AbortSignal;
+  /** All searches count as one network, which gets half of the slots. */
+  readonly #searches = new FairSlots(2 * SEARCHES_MAX);
 
   constructor(registry: Registry, rules: Rules, clock: ExpiryClock, stopping: AbortSignal) {
     this.#registry = registry;
@@ -120,6 +124,11 @@ export class LiveTokens {
 
   /** Searches a bounded part of the registry. No filter has an index, because every index would slow down `/new`. */
   async list(query: TokenQuery): Promise<ClusterPage> {
+    if (!this.#searches.tryTake("")) await new Promise<void>((resolve) => this.#searches.wait("", resolve));
+    return this.#search(query).finally(() => this.#searches.release(""));
+  }
+
+  async #search(query: TokenQuery): Promise<ClusterPage> {
     const { earliest, latest } = this.#clock.read();
     const clusters: TokenCluster[] = [];
     let next = query.cursor;

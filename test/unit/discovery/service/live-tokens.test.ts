@@ -1,6 +1,7 @@
 /** The search behind the admin API's list, over a registry with endless pages. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import type { Registry } from "#discovery/registry/registry.ts";
+import type { ClusterPage, Registry } from "#discovery/registry/registry.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
@@ -14,7 +15,11 @@ function open(cluster: TokenCluster, pages = Number.POSITIVE_INFINITY) {
     const read = Number(cursor) + 1;
     return Promise.resolve({ clusters: [cluster], next: read < pages ? String(read) : undefined });
   });
-  const registry = { readPage: page, getCursorAfter: () => "after" } as unknown as Registry;
+  return openOver(page);
+}
+
+function openOver(readPage: Registry["readPage"]) {
+  const registry = { readPage, getCursorAfter: () => "after" } as unknown as Registry;
   const clock = createTokenClock(
     { systemNow: () => NOW + 1000, monotonicNow: () => 0, savedTime: undefined },
     silentLogger,
@@ -51,4 +56,21 @@ test("one step of a search ends at its limit, after 50 pages or after 16 MiB, an
     refusals: [{ time: 0, name: "", address: "", reason: "x".repeat(3 * 1024 * 1024) }],
   };
   expect(await open(large).list(query)).toEqual({ clusters: [], next: "9" });
+});
+
+test("only two searches run at a time, and one that fails lets the next begin", async () => {
+  const reads: PromiseWithResolvers<ClusterPage>[] = [];
+  const tokens = openOver(() => {
+    const read = Promise.withResolvers<ClusterPage>();
+    reads.push(read);
+    return read.promise;
+  });
+  const searches = Promise.allSettled(Array.from({ length: 5 }, () => tokens.list({ limit: 1 })));
+  for (const [ended, begun] of [2, 3, 4, 5, 5].entries()) {
+    await nextTurn();
+    expect(reads).toHaveLength(begun);
+    if (ended < 2) reads[ended]?.reject(new Error("the store is down"));
+    else reads[ended]?.resolve({ clusters: [], next: undefined });
+  }
+  expect((await searches).filter(({ status }) => status === "fulfilled")).toHaveLength(3);
 });
