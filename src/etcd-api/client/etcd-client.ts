@@ -12,6 +12,8 @@ import { retryCall } from "./retry-call.ts";
 const RETRY_MS = 50;
 /** How long a stream waits for a member. */
 const STREAM_OPEN_MS = 3000;
+/** A larger message ends its stream. etcd sends a watch that is behind up to 1,000 revisions at once, whatever their size. */
+const STREAMED_BYTES_MAX = 16 * 1024 * 1024;
 /** Fails an attempt while there is no member. Thousands of calls may be waiting, so only their last attempt is explained. */
 const NO_MEMBER = createUnavailableError("no member is in use");
 
@@ -52,7 +54,7 @@ export class EtcdClient {
       const probe = (each: MemberConnection): Promise<MemberConnection> =>
         this.#failover.probe(each).then(() => each);
       member = await this.#retry(performance.now() + STREAM_OPEN_MS, probe, signal);
-      const stream = await member.stream(method, signal);
+      const stream = await member.stream(method, signal, STREAMED_BYTES_MAX);
       stream.write(request);
       yield* stream;
     } catch (error) {

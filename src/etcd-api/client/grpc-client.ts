@@ -37,6 +37,8 @@ export interface GrpcCallOptions {
   /** Sends the call only to this endpoint, which need not be one of the client's. */
   readonly endpoint?: string | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Replaces the client's limit for each response. */
+  readonly receiveBytesMax?: number | undefined;
   /** Undefined values are omitted. */
   readonly metadata?: Readonly<Record<string, string | undefined>> | undefined;
 }
@@ -145,11 +147,14 @@ export class GrpcClient {
 
   async #open<I extends DescMessage, O extends DescMessage>(
     method: RpcMethod<I, O>,
-    { signal, metadata }: GrpcCallOptions,
+    {
+      signal,
+      metadata,
+      receiveBytesMax = this.#options.receiveBytesMax ?? Number.POSITIVE_INFINITY,
+    }: GrpcCallOptions,
     deadline: number,
     channels: readonly GrpcChannel[],
   ): Promise<GrpcClientStream<I, O>> {
-    const { receiveBytesMax = Number.POSITIVE_INFINITY } = this.#options;
     const closed = this.#closing.signal;
     for (;;) {
       const timeoutMs = Math.ceil(deadline - performance.now());

@@ -147,8 +147,10 @@ export class MemberConnection {
   async stream<I extends DescMessage, O extends DescMessage>(
     method: RpcMethod<I, O>,
     signal: AbortSignal,
+    receiveBytesMax?: number,
   ): Promise<GrpcClientStream<I, O>> {
-    return this.#grpc.stream(method, { signal, metadata: { ...REQUIRE_LEADER, token: await this.#token } });
+    const metadata = { ...REQUIRE_LEADER, token: await this.#token };
+    return this.#grpc.stream(method, { signal, metadata, receiveBytesMax });
   }
 
   explain(error: unknown, canRepeat: boolean): EtcdError {
