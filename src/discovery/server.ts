@@ -8,6 +8,7 @@ import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MemoryGuard } from "#lib/limits/memory-guard.ts";
+import { BlindSpot } from "#lib/log/blind-spot.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { VERSION } from "#lib/version.ts";
 import { openServerTls } from "#net/pki/server-tls.ts";
@@ -175,6 +176,7 @@ function startGuard({ options, budget, metrics, logger }: Core): MemoryGuard {
   return new MemoryGuard({
     limits: options.memory.guard,
     connections: budget.accounts,
+    blindSpot: new BlindSpot(logger),
     onReset(network, { heapBytes, residentBytes }) {
       metrics.guardResets.inc({ of: network === undefined ? "all" : "network" });
       logger.error(

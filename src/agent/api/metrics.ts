@@ -4,7 +4,7 @@ import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { VERSION } from "#lib/version.ts";
 import { isBackupOverdue } from "../rules/backups/backup-status.ts";
 import { assessServing, judgeOwnMember, type Readiness } from "../rules/health/readiness.ts";
-import { hasLeader, isKeepingUp, type MachineStatus } from "../rules/machine-status.ts";
+import { hasLeader, isKeepingUp, type MachineStatus, UNKNOWN_FREE_BYTES } from "../rules/machine-status.ts";
 import { findShortage } from "../rules/recovery/recovery-source.ts";
 
 export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
@@ -90,7 +90,7 @@ function addMachine(gauges: Gauges, machine: MachineStatus): void {
     "disk_free_bytes",
     "Free space for the data directory, and for a separate --wal-dir.",
     "of",
-    disks,
+    disks.filter(([, bytes]) => bytes !== UNKNOWN_FREE_BYTES),
   );
   gauges.add("disk_low", "1 if a recovery on this machine would run out of disk space.", isShort);
   gauges.add(

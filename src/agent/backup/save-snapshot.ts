@@ -1,6 +1,6 @@
 /** Copies a member's snapshot to a local file, so that a slow destination does not hold the member's read transaction open. */
 
-import { statfsSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import { isRemote } from "#agent/backup/backup-flags.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
@@ -9,6 +9,7 @@ import { toNumber } from "#etcd-api/proto/codec.ts";
 import { KV, Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { toProblem } from "#lib/errors.ts";
+import { measureDisk } from "#lib/files/measure-disk.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { type DataLocation, findExistingFolder } from "../member/data/data-location.ts";
@@ -78,11 +79,11 @@ async function* receive(
 }
 
 function checkRoom({ folder, copies }: SharedDisk, bytes: number): void {
-  const { bavail, bsize } = statfsSync(folder);
+  const freeBytes = measureDisk(folder)?.freeBytes ?? Number.POSITIVE_INFINITY;
   const needed = copies * bytes + Math.min(RESERVE_BYTES.min + bytes, RESERVE_BYTES.max);
-  if (needed <= bavail * bsize) return;
+  if (needed <= freeBytes) return;
   throw new Error(
-    `the member's disk needs ${formatHumanBytes(needed)} free, but has ${formatHumanBytes(bavail * bsize)} in ${folder}`,
+    `the member's disk needs ${formatHumanBytes(needed)} free, but has ${formatHumanBytes(freeBytes)} in ${folder}`,
   );
 }
 

@@ -360,3 +360,6 @@ export function describeSecret(
     hasBackup: report?.lastBackup !== undefined,
   };
 }
+
+/** Stands for the free space of a file system that reports no size. */
+export const UNKNOWN_FREE_BYTES = Number.MAX_SAFE_INTEGER;

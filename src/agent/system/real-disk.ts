@@ -7,7 +7,6 @@ import {
   readdirSync,
   rmdirSync,
   rmSync,
-  statfsSync,
   statSync,
   writeFileSync,
 } from "node:fs";
@@ -30,8 +29,10 @@ import {
 } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { measureDisk } from "#lib/files/measure-disk.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
+import { BlindSpot } from "#lib/log/blind-spot.ts";
 import { deriveBackupKeys } from "../backup/backup-format.ts";
 import type { BackupStoreAccess } from "../backup/backup-store.ts";
 import {
@@ -60,7 +61,7 @@ import { readStateFile, writeStateFile } from "../member/data/state-file.ts";
 import type { PieceQuery } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import { BackupError } from "../rules/backups/backup-status.ts";
-import type { ListedBackup, StoredData } from "../rules/machine-status.ts";
+import { type ListedBackup, type StoredData, UNKNOWN_FREE_BYTES } from "../rules/machine-status.ts";
 import type { AppliedPieces, BackupOrigin } from "../rules/recovery/recovery-request.ts";
 import { raceWithAbort } from "./abort.ts";
 
@@ -93,6 +94,7 @@ export class MachineDisk implements Disk {
   readonly #own: DataLocation;
   readonly #staged: DataLocation;
   readonly #fetched: string;
+  readonly #blindSpots: Readonly<Record<"data" | "wal", BlindSpot>>;
   /** The last inspection of each data directory, by its path. */
   readonly #inspected = new Map<
     string,
@@ -107,6 +109,7 @@ export class MachineDisk implements Disk {
     this.#staged = locateStaged(this.#own);
     this.workFolder = join(getAgentFolder(dataDir), "work");
     this.#fetched = join(this.workFolder, "backup.db");
+    this.#blindSpots = { data: new BlindSpot(options.logger), wal: new BlindSpot(options.logger) };
     this.mark = openMark(options);
   }
 
@@ -126,14 +129,16 @@ export class MachineDisk implements Disk {
   }
 
   getFreeBytes(): number {
-    return measureFreeBytes(this.#own.dataDir);
+    return measureFreeBytes(this.#own.dataDir, this.#blindSpots.data);
   }
 
   getFreeWalBytes(): number | undefined {
     // The new log is staged beside the old one, in a folder that a new machine has yet to create.
     const folder = findExistingFolder(dirname(this.#staged.walDir));
     try {
-      return statSync(folder).dev === statSync(this.#own.dataDir).dev ? undefined : measureFreeBytes(folder);
+      return statSync(folder).dev === statSync(this.#own.dataDir).dev
+        ? undefined
+        : measureFreeBytes(folder, this.#blindSpots.wal);
     } catch {
       return undefined;
     }
@@ -375,11 +380,16 @@ function openMark(options: MachineDiskOptions): Disk["mark"] {
   return { ...mark, remove: () => withDiskErrors("remove the registration mark", remove) };
 }
 
-function measureFreeBytes(folder: string): number {
+/** A disk that fails counts as full. One that only has no size must not block recoveries, so it counts as large enough. */
+function measureFreeBytes(folder: string, blindSpot: BlindSpot): number {
   try {
-    const { bavail, bsize } = statfsSync(folder);
-    return bavail * bsize;
-  } catch {
+    const disk = measureDisk(folder);
+    blindSpot.record(
+      disk ? undefined : `the file system of ${folder} reports no size, so its free space is not checked`,
+    );
+    return disk?.freeBytes ?? UNKNOWN_FREE_BYTES;
+  } catch (error) {
+    blindSpot.record(`cannot measure the free space, so the disk counts as full: ${getErrorMessage(error)}`);
     return 0;
   }
 }

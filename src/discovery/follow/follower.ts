@@ -13,6 +13,7 @@ import { isComplete, type OpenCluster, type Token, type TokenCluster } from "../
 import { STALE_MS } from "../rules/follow/condition.ts";
 import { type Followed, isFollowable, listKnownMembers } from "../rules/follow/known-members.ts";
 import type { LookMemory, Observed } from "../rules/follow/observe.ts";
+import { logFailure } from "../service/log-failure.ts";
 import { type ObservedToken, REMEMBERED_MS } from "../service/observed-tokens.ts";
 import type { Discovery } from "../service/service.ts";
 import { FoundedClusters } from "./founded-clusters.ts";
@@ -113,10 +114,12 @@ export class Follower {
 
   /** Takes the lock whenever it is free, and looks for as long as it has it. */
   async #lead(): Promise<void> {
+    const { registry, logger } = this.#options;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      // The registry logs an outage of its store.
-      const lock = await this.#options.registry.tryLockFollowing().catch(() => undefined);
+      const lock = await registry.tryLockFollowing().catch((error: unknown) => {
+        if (!signal.aborted) logFailure(logger, "lock for looking at clusters", error);
+      });
       if (lock !== undefined) {
         this.#isLeader = true;
         for (const [token, entry] of this.#options.discovery.observed.list()) this.#resume(token, entry);

@@ -43,6 +43,8 @@ export interface Usage {
   /** Whether `sums`, `health` and the registry's `stats` still lack some of the stored tokens. */
   readonly isCounting: boolean;
   readonly space: Space;
+  /** Says which measurements keep failing. */
+  readonly blindSpots: readonly string[];
   /** Undefined for SQLite, where a change replaces the old version. */
   readonly history?: History;
 }

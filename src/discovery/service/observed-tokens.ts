@@ -5,14 +5,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import type { ObservedState } from "#discovery-api/messages/token-status.ts";
-import { EnvironmentError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
-import { logBug } from "#lib/log/log-bug.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { type Fault, findFault } from "../rules/fleet.ts";
 import { getObservedState, STALE_MS } from "../rules/follow/condition.ts";
 import { isFollowable } from "../rules/follow/known-members.ts";
+import { logFailure } from "./log-failure.ts";
 
 /** A cluster that has not been seen for this long is forgotten here, and the service stops looking at it. */
 export const REMEMBERED_MS = 7 * 24 * 3_600_000;
@@ -129,8 +128,7 @@ export class ObservedTokens {
         cursor = page.next;
         isDone = cursor === undefined;
       } catch (error) {
-        if (isWanted() && !(error instanceof EnvironmentError))
-          logBug(this.#logger, "search for observed clusters", error);
+        if (isWanted()) logFailure(this.#logger, "search for observed clusters", error);
         await sleep(RETRY_MS, undefined, { ref: false });
       }
     }

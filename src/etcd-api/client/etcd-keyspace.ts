@@ -24,6 +24,7 @@ import type {
 } from "./keyspace.ts";
 
 const QUOTA_METRIC = /^etcd_server_quota_backend_bytes (\S+)$/m;
+const USED_METRIC = /^etcd_mvcc_db_total_size_in_use_in_bytes (\S+)$/m;
 const QUOTA_KEPT_MS = 60_000;
 const READ_ONLY_TXN = { ...rpc.KV.method.txn, idempotency: MethodOptions_IdempotencyLevel.NO_SIDE_EFFECTS };
 const COMPARE_RESULTS = {
@@ -36,7 +37,7 @@ type Client = Pick<EtcdClient, "call" | "stream" | "close"> & Partial<Pick<EtcdC
 
 export class EtcdKeyspace implements Keyspace {
   readonly #client: Client;
-  /** The cached quota. It only changes when a member restarts, so the metrics are read at most once a minute. */
+  /** The cached quota. It only changes when a member restarts, so it is read once a minute. */
   #quota: { readonly bytes: number | undefined; readonly until: number } | undefined;
 
   constructor(client: Client) {
@@ -103,24 +104,36 @@ export class EtcdKeyspace implements Keyspace {
   }
 
   async space(timeoutMs: number): Promise<{ used: number; capacity: number | undefined }> {
-    const status = await this.#client.call(rpc.Maintenance.method.status, {}, { timeoutMs });
-    const used = toNumber(status.dbSizeInUse || status.dbSize);
-    if (status.dbSizeQuota > 0n) return { used, capacity: toNumber(status.dbSizeQuota) };
+    const status = await this.#client
+      .call(rpc.Maintenance.method.status, {}, { timeoutMs })
+      .catch((error) => {
+        // etcd 3.4.42 to 45, 3.5.28 to 31 and 3.6.0 to 11 only show the status to root, but their metrics to everybody.
+        if (error instanceof EtcdError && error.outcome === "rejected") return undefined;
+        throw error;
+      });
+    let used = status && toNumber(status.dbSizeInUse || status.dbSize);
+    if (used !== undefined && status?.dbSizeQuota) return { used, capacity: toCapacity(status.dbSizeQuota) };
     // Before etcd 3.6, only the metrics have the quota.
-    if (this.#quota === undefined || performance.now() > this.#quota.until) {
-      const page = await this.#client.fetchMetrics?.(timeoutMs).catch(() => undefined);
-      const bytes = Number(QUOTA_METRIC.exec(page ?? "")?.[1]);
-      this.#quota = {
-        bytes: bytes > 0 ? bytes : this.#quota?.bytes,
-        until: performance.now() + QUOTA_KEPT_MS,
-      };
+    if (used === undefined || this.#quota === undefined || performance.now() > this.#quota.until) {
+      const page = (await this.#client.fetchMetrics?.(timeoutMs).catch(() => undefined)) ?? "";
+      const bytes = toCapacity(Number(QUOTA_METRIC.exec(page)?.[1])) ?? this.#quota?.bytes;
+      this.#quota = { bytes, until: performance.now() + QUOTA_KEPT_MS };
+      used ??= Number(USED_METRIC.exec(page)?.[1]);
     }
-    return { used, capacity: this.#quota.bytes };
+    if (Number.isFinite(used)) return { used, capacity: this.#quota.bytes };
+    const message =
+      "etcd denies its status, and its /metrics cannot be read; give the service's user the root role, or upgrade etcd";
+    throw new EtcdError("rejected", { code: Code.permissionDenied, message });
   }
 
   close(): void {
     this.#client.close();
   }
+}
+
+/** A negative quota turns the limit off. */
+function toCapacity(quota: number | bigint): number | undefined {
+  return quota < 0 ? Number.POSITIVE_INFINITY : Number(quota) || undefined;
 }
 
 /**

@@ -81,7 +81,7 @@ export interface Keyspace {
   watch(span: KeySpan, startRevision: number, signal: AbortSignal): AsyncIterable<readonly KeyEvent[]>;
   /** Takes a lock without waiting for it. Returns undefined if another client holds it. */
   tryLock(key: string, ttlSeconds: number, timeoutMs: number): Promise<HeldLock | undefined>;
-  /** Returns the bytes in use in one member's database, and its quota if the member reveals it. */
+  /** Returns the bytes in use in one member's database, and its quota, which may be infinite, if the member reveals it. */
   space?(timeoutMs: number): Promise<{ readonly used: number; readonly capacity: number | undefined }>;
   close(): void;
 }

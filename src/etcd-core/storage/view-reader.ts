@@ -1,11 +1,12 @@
 /** The reading side of a view. It holds a read transaction at one commit and scans the database on request. */
 
-import { closeSync, fdatasyncSync, openSync, statfsSync, statSync } from "node:fs";
+import { closeSync, fdatasyncSync, openSync, statSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import type Database from "better-sqlite3";
 import { unreachable } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { measureDisk } from "#lib/files/measure-disk.ts";
 import { Pacer } from "#lib/limits/pacer.ts";
 import { buildBboltFile } from "./bbolt-contents.ts";
 import { getGenerationPath } from "./generations.ts";
@@ -278,12 +279,12 @@ async function writeTemporary(path: string, size: number, write: () => Promise<u
 }
 
 function checkFreeSpace(folder: string, size: number): void {
-  const { bavail, bsize } = statfsSync(folder);
-  if (bavail * bsize >= size + FREE_BYTES_MIN) return;
+  const freeBytes = measureDisk(folder)?.freeBytes ?? Number.POSITIVE_INFINITY;
+  if (freeBytes >= size + FREE_BYTES_MIN) return;
   const snapshot = size === 0 ? "sending a snapshot" : `a snapshot of ${size} bytes`;
   throw new EnvironmentError(
     "disk_full",
-    `not enough space in ${folder} for ${snapshot}: ${bavail * bsize} are free, of which ${FREE_BYTES_MIN} are reserved ` +
+    `not enough space in ${folder} for ${snapshot}: ${freeBytes} are free, of which ${FREE_BYTES_MIN} are reserved ` +
       "for the member",
   );
 }

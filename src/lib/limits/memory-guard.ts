@@ -5,6 +5,7 @@
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import type { BlindSpot } from "../log/blind-spot.ts";
 
 const CHECK_MS = 100;
 /** Above this share of the heap limit, the guard collects garbage. */
@@ -13,6 +14,7 @@ const COLLECT_SHARE = 0.75;
 const LIVE_SHARE = 0.6;
 /** Resident memory is at a new peak when it exceeds the previous one by this factor. */
 const PEAK_FACTOR = 1.01;
+const NO_RESIDENT_SIZE = "cannot read /proc/self/stat, so only the heap is kept within --memory-limit";
 
 export interface GuardLimits {
   /** The limit for the heap and the Buffers together. */
@@ -37,6 +39,7 @@ export interface GuardedConnection {
 export interface GuardOptions {
   readonly limits: GuardLimits;
   readonly connections: ReadonlySet<GuardedConnection>;
+  readonly blindSpot?: BlindSpot;
   /** @param network Undefined if the connections of all networks were reset. */
   readonly onReset: (network: string | undefined, use: MemoryUse) => void;
 }
@@ -62,10 +65,11 @@ export class MemoryGuard {
   }
 
   #check(): void {
-    const { limits, connections, onReset } = this.#options;
+    const { limits, connections, blindSpot, onReset } = this.#options;
     const lastReset = this.#lastReset;
     this.#lastReset = "nobody";
     let use = this.#memory.measure();
+    blindSpot?.record(use.residentBytes > 0 ? undefined : NO_RESIDENT_SIZE);
     if (use.residentBytes < limits.residentBytes) this.#peakBytes = 0;
     if (use.heapBytes < limits.heapBytes * LIVE_SHARE) this.#stuckBytes = 0;
     if (!this.#isAbove(use, lastReset === "nobody" ? COLLECT_SHARE : LIVE_SHARE)) return;

@@ -103,6 +103,7 @@ function findNewEtcd(minor: string, variable: string): Found<EtcdBinaries> {
   const found = findEtcd(minor, [folder, ...SEARCH_FOLDERS], hint);
   return found.type === "found" ? found : { ...found, isOptional: true };
 }
+export const etcd35Patched = findNewEtcd("3.5", "ETCD_35_PATCHED");
 export const etcd36 = findNewEtcd("3.6", "ETCD_36");
 export const etcd37 = findNewEtcd("3.7", "ETCD_37");
 

@@ -114,10 +114,10 @@ export function checkBackup(
 }
 
 export function checkStorage(storage: StorageState): ServiceCheck {
-  const { limit, free, problem, warning, historyProblem, isCounting } = storage;
+  const { limit, free, problem, warning, historyProblem, blindSpots, isCounting } = storage;
   const link: Link = ["Storage", STORAGE_DETAILS];
   const summary = `${formatBinarySize(limit - free)} of ${formatBinarySize(limit)} used${isCounting ? " so far; still counting" : ""}`;
-  const problems = historyProblem === undefined ? [] : [historyProblem];
+  const problems = blindSpots.concat(historyProblem ?? []);
   if (problem !== undefined)
     return { link, tone: "bad", summary, problems: [`new tokens are rejected: ${problem}`, ...problems] };
   if (warning !== undefined) problems.push(warning);

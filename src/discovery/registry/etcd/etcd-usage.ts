@@ -3,6 +3,8 @@
 import { isComplete } from "#discovery/rules/cluster.ts";
 import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { BlindSpot } from "#lib/log/blind-spot.ts";
 import type { StoreStats } from "../store.ts";
 import { HealthTally, type History, NetworkSums, predictHealth, type Space, type Usage } from "../usage.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
@@ -17,9 +19,16 @@ const COUNT_WAIT_MS = 5000;
 const NO_TOKENS: StoreStats = { clusters: 0, complete: 0, members: 0, bytes: 0 };
 /** A cluster that has more revisions than this and has never been compacted is probably not configured to compact. */
 const NEW_REVISIONS_MAX = 10_000;
-/** With a retention of one hour, etcd keeps a revision for up to two. */
-const UNCOMPACTED_HOURS_MAX = 3;
-const COMPACTION_ADVICE = "without --auto-compaction-retention=1h, its history fills it";
+/**
+ * etcd compacts every hour, but after its start it first waits for the whole retention, which is often a day. Source:
+ * etcd `server/etcdserver/api/v3compactor/periodic.go`.
+ */
+const UNCOMPACTED_HOURS_MAX = 26;
+const COMPACTION_ADVICE = "unless it has --auto-compaction-retention, its history fills it";
+/** A call also fails when an outage begins, and the probe reports that. */
+const TOLERATED_FAILURES = 2;
+const NO_QUOTA =
+  "the registry's etcd cluster does not reveal its quota, so the storage limit assumes at least 2 GiB; let the service read /metrics at the store's endpoints, or upgrade etcd to the latest 3.6";
 
 export class EtcdUsage implements Usage, History {
   sums = new NetworkSums();
@@ -29,7 +38,8 @@ export class EtcdUsage implements Usage, History {
   problem: string | undefined;
   readonly #link: StoreLink;
   readonly #clocks: PeerClocks;
-  /** A revision that was not compacted when last tried, and since when it has been tried. */
+  readonly #blindSpots: Readonly<Record<"space" | "count", BlindSpot>>;
+  /** The oldest revision that was readable when last tried, and since when it has been tried. */
   #uncompacted: { readonly revision: number; readonly since: number } | undefined;
   /** The count includes the changes up to this revision. Undefined while a count is needed. */
   #countedAt: number | undefined;
@@ -47,10 +57,18 @@ export class EtcdUsage implements Usage, History {
   constructor(link: StoreLink, clocks: PeerClocks) {
     this.#link = link;
     this.#clocks = clocks;
+    const create = (): BlindSpot => new BlindSpot(link.logger, TOLERATED_FAILURES);
+    this.#blindSpots = { space: create(), count: create() };
   }
 
   get space(): Space {
-    return { capacity: this.#measured.capacity, used: this.#measured.used + this.#unmeasured };
+    // Without a measurement, the tokens themselves are the least that the store holds.
+    const used = Math.max(this.#measured.used, this.bytes) + this.#unmeasured;
+    return { capacity: this.#measured.capacity, used };
+  }
+
+  get blindSpots(): readonly string[] {
+    return Object.values(this.#blindSpots).flatMap(({ problem }) => problem ?? []);
   }
 
   /** The length of all token values that have been counted so far. */
@@ -125,8 +143,12 @@ export class EtcdUsage implements Usage, History {
         this.#count({ entry, bytes: pair.value.length }, 1);
       }
       if (this.sums === sums) this.isCounting = this.#countedAt === undefined;
-    } catch {
+      this.#blindSpots.count.record(undefined);
+    } catch (error) {
       if (this.sums === sums) this.reset();
+      this.#blindSpots.count.record(
+        `cannot count the tokens for the storage limit: ${getErrorMessage(error)}`,
+      );
     }
   }
 
@@ -136,21 +158,44 @@ export class EtcdUsage implements Usage, History {
     this.#unmeasured = this.#recent;
     this.#recent = 0;
     if (keyspace.space === undefined) return;
-    // Ignore errors, because the probe reports outages. If etcd denies the status request, our own tallies still apply.
-    this.#measured = await keyspace.space(CALL_TIMEOUT_MS).catch(() => this.#measured);
-    await this.#checkCompaction(revision);
+    try {
+      const { used, capacity } = await keyspace.space(CALL_TIMEOUT_MS);
+      this.#measured = { used, capacity: Number.isFinite(capacity) ? capacity : undefined };
+      this.#blindSpots.space.record(capacity === undefined ? NO_QUOTA : undefined);
+    } catch (error) {
+      this.#blindSpots.space.record(
+        `cannot measure the registry's etcd cluster, so it may run out of space: ${getErrorMessage(error)}`,
+      );
+    }
+    // The probe makes the same kind of read, and reports its failures.
+    await this.#checkCompaction(revision).catch(() => undefined);
   }
 
-  /** etcd does not reveal its settings, so this watches whether an old revision stays readable. */
-  async #checkCompaction(revision: number): Promise<void> {
-    const { keyspace, layout, logger, timers } = this.#link;
-    const old = this.#uncompacted ?? { revision: 1, since: timers.now() };
+  async #isCompacted(revision: number): Promise<boolean> {
     try {
-      const query = { key: layout.meta, revision: Math.min(old.revision, revision), countOnly: true };
-      await keyspace.range(query, CALL_TIMEOUT_MS);
+      await this.#link.keyspace.range(
+        { key: this.#link.layout.meta, revision, countOnly: true },
+        CALL_TIMEOUT_MS,
+      );
+      return false;
     } catch (error) {
-      if (!(error instanceof EtcdError && error.is("compacted"))) return;
-      this.#uncompacted = { revision, since: timers.now() };
+      if (error instanceof EtcdError && error.is("compacted")) return true;
+      throw error;
+    }
+  }
+
+  /** etcd does not reveal its settings, so this watches the oldest revision, which goes next whatever the retention is. */
+  async #checkCompaction(revision: number): Promise<void> {
+    const { logger, timers } = this.#link;
+    const old = this.#uncompacted ?? { revision: 1, since: timers.now() };
+    if (await this.#isCompacted(Math.min(old.revision, revision))) {
+      let [compacted, readable] = [old.revision, revision];
+      while (readable - compacted > 1) {
+        const middle = Math.floor((compacted + readable) / 2);
+        if (await this.#isCompacted(middle)) compacted = middle;
+        else readable = middle;
+      }
+      this.#uncompacted = { revision: readable, since: timers.now() };
       this.problem = undefined;
       return;
     }

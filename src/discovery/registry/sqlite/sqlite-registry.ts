@@ -91,7 +91,7 @@ export class SqliteRegistry implements Registry {
     this.#sql = prepareStatements(db);
     this.#search = prepareSearch(db);
     this.listeners = new ChangeListeners(logger);
-    this.usage = new SqliteUsage(db);
+    this.usage = new SqliteUsage(db, logger);
     this.#files = new FileGuard(db.name);
     this.#logFailure = createThrottledLog((fields, msg) => logger.error(fields, msg));
     this.#cache = new LRUCache({ maxSize: cacheBytes, sizeCalculation: (state) => estimateBytes(state) });

@@ -1,9 +1,13 @@
 /** The usage of a SQLite registry: the sums of its rows, and the free space on the disk. */
 
-import { statfsSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import type Database from "better-sqlite3";
+import type { Logger } from "pino";
 import type { Amounts } from "#discovery/rules/footprint.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { measureDisk } from "#lib/files/measure-disk.ts";
+import { BlindSpot } from "#lib/log/blind-spot.ts";
 import type { StoreStats } from "../store.ts";
 import { type HealthCourse, HealthTally, NetworkSums, type Space, type Usage } from "../usage.ts";
 import type { UsageRow } from "./sqlite-rows.ts";
@@ -18,13 +22,15 @@ export class SqliteUsage implements Usage {
   readonly isCounting = false;
   readonly #db: Database.Database;
   readonly #counts: Counts;
+  readonly #blindSpot: BlindSpot;
   /** The rows that the open transaction has added or removed. */
   #uncommitted: [UsageRow, 1 | -1][] = [];
   #space: Space = { capacity: undefined, used: 0 };
   #measuredAt = Number.NEGATIVE_INFINITY;
 
-  constructor(db: Database.Database) {
+  constructor(db: Database.Database, logger: Logger) {
     this.#db = db;
+    this.#blindSpot = new BlindSpot(logger);
     this.#counts = db
       .prepare(
         "SELECT count(state) AS clusters, total(state = 'complete') AS complete, total(member_count) AS members FROM tokens",
@@ -47,13 +53,22 @@ export class SqliteUsage implements Usage {
       const read = (name: string): number => Number(this.#db.pragma(name, { simple: true }));
       const pages = read("page_count");
       const pageBytes = read("page_size");
-      const { bavail, blocks, bsize } = statfsSync(dirname(this.#db.name));
       const used = (pages - read("freelist_count")) * pageBytes;
-      this.#space = { capacity: pages * pageBytes + bavail * bsize, used, diskBytes: blocks * bsize };
-    } catch {
-      // Keep the last measurement. If the disk is failing, the write that follows reports it.
+      this.#space = { ...this.#space, used };
+      const disk = measureDisk(dirname(this.#db.name));
+      if (disk === undefined) throw new Error("its file system reports no size");
+      this.#space = { capacity: pages * pageBytes + disk.freeBytes, used, diskBytes: disk.totalBytes };
+      this.#blindSpot.record(undefined);
+    } catch (error) {
+      this.#blindSpot.record(
+        `cannot measure the registry's disk, so check that it has room for the storage limit: ${getErrorMessage(error)}`,
+      );
     }
     return this.#space;
+  }
+
+  get blindSpots(): readonly string[] {
+    return [this.#blindSpot.problem ?? []].flat();
   }
 
   /** Returns the number of tokens and tombstones. */

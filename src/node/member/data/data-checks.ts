@@ -1,6 +1,7 @@
 /** Read-only checks of a data directory. They run before the start repairs the log or imports an etcd database. */
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
+import type { Logger } from "pino";
 import { decodePayload } from "#etcd-api/proto/payload.ts";
 import { parseSnapshotMembership } from "#etcd-core/cluster/replicated-state.ts";
 import { VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
@@ -9,6 +10,7 @@ import type { DataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { walExists } from "#etcd-core/wal/wal.ts";
 import { catchRejection, EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
+import { measureDisk } from "#lib/files/measure-disk.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
 
 /**
@@ -32,6 +34,18 @@ export function checkSingleLog({ member, wal }: DataPaths): void {
     `both ${inner} and ${wal} (--wal-dir) hold a log. After a restore, move ${wal} away and put ${inner} in its ` +
       `place. If ${wal} is the current log, move ${inner} away`,
   );
+}
+
+export function warnIfDiskUnmeasured(folder: string, logger: Logger): void {
+  try {
+    if (measureDisk(folder) === undefined)
+      logger.warn(
+        { folder },
+        "the file system reports no size, so a snapshot for a client may fill the disk",
+      );
+  } catch (error) {
+    logger.warn({ folder, error }, "cannot measure the free space, so snapshots for clients will fail");
+  }
 }
 
 /**

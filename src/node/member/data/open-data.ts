@@ -21,7 +21,7 @@ import type { StoredState } from "#node/replica/replica-options.ts";
 import { checkNoV2Content } from "#node/replica/v2-content.ts";
 import { EMPTY_HARD_STATE } from "#raft/message.ts";
 import type { NodeMetrics } from "../node-metrics.ts";
-import { checkEtcdData, checkSingleLog } from "./data-checks.ts";
+import { checkEtcdData, checkSingleLog, warnIfDiskUnmeasured } from "./data-checks.ts";
 import { Databases } from "./databases.ts";
 
 export type MemberBootstrap = Extract<Bootstrap, { readonly type: "member" }>;
@@ -70,6 +70,7 @@ export async function openData(options: OpenDataOptions): Promise<MemberData> {
   };
   try {
     checkSingleLog(paths);
+    warnIfDiskUnmeasured(paths.member, logger);
     const snapshots = await SnapshotFolder.open(paths.snapshots, logger, metrics);
     const walOptions: WalOptions = {
       directory: paths.wal,

@@ -5,9 +5,16 @@ import { expect, test } from "vitest";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { connectStore } from "#discovery/registry/etcd/connect-store.ts";
 import type { Keyspace } from "#etcd-api/client/keyspace.ts";
+import { Code } from "#etcd-api/proto/rpc-error.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { type EtcdBinaries, etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
+import {
+  type EtcdBinaries,
+  etcd35,
+  etcd35Patched,
+  findProgram,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -67,7 +74,9 @@ async function startSecured(lab: Lab, etcd: EtcdBinaries) {
   };
   const flags = (changes = {}): string[] => [
     "--store=etcd",
-    ...Object.entries({ ...access, ...changes }).map(([name, value]) => `--store-${name}=${value}`),
+    ...Object.entries({ ...access, ...changes })
+      .filter(([, value]) => value !== "")
+      .map(([name, value]) => `--store-${name}=${value}`),
   ];
   const connect = (changes = {}): Promise<Keyspace> =>
     connectStore(
@@ -128,6 +137,34 @@ test.concurrent.for(STORES)("the store can be %s with mutual TLS and auth", asyn
   ]);
   await lock.release();
   expect(await isHeld()).toBe(false);
+});
+
+// Some patch releases of each version deny the status to this user.
+test.concurrent.for([
+  ["etcd 3.5", etcd35],
+  ["a patched etcd 3.5", etcd35Patched],
+] as const)("a user without the root role can measure %s", async ([, found], context) => {
+  const [lab, etcd] = openLab(context, found);
+  const keyspace = await (await startSecured(lab, etcd)).connect();
+  lab.onClose(() => keyspace.close());
+  const space = await keyspace.space?.(WAIT_TIMEOUT_MS);
+  expect(space?.capacity).toBe(2 ** 31);
+  expect(space?.used).toBeGreaterThan(0);
+});
+
+test("a watch that is far behind fails instead of receiving all that it has missed in one message", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const keyspace = await (await startSecured(lab, etcd)).connect();
+  lab.onClose(() => keyspace.close());
+  const put = { type: "put", key: "/quorate/large", value: "x".repeat(1_000_000) } as const;
+  for (let n = 0; n < 10; n++) await keyspace.txn({ compare: [], success: [put] }, WAIT_TIMEOUT_MS);
+  const countEvents = async (revision: number): Promise<number> => {
+    for await (const events of keyspace.watch({ key: put.key }, revision, new AbortController().signal))
+      if (events.length > 0) return events.length;
+    return 0;
+  };
+  await expect(countEvents(2)).rejects.toMatchObject({ outcome: "rejected", code: Code.resourceExhausted });
+  expect(await countEvents(9)).toBe(3);
 });
 
 test("the service follows the records of --store-srv when the store moves to another port", async (context) => {

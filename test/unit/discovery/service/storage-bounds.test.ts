@@ -36,6 +36,7 @@ function open(options: StorageOptions = {}, history?: History) {
     sums: new NetworkSums(),
     health: new HealthTally(),
     isCounting: false,
+    blindSpots: [],
     space: { capacity: 2048 * MIB, used: 0 } as Space,
     ...(history && { history }),
   };

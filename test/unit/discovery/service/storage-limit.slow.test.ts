@@ -211,10 +211,10 @@ test("a front end warns if its etcd does not compact", async () => {
   site.etcd.compacted = site.etcd.revision;
   await time.pass(2000);
   const now = machine.now.bind(machine);
-  machine.now = () => now() + 3 * HOUR_MS;
+  machine.now = () => now() + 26 * HOUR_MS;
   await time.pass(3000);
   expect(discovery.storage.state.historyProblem).toMatch(
-    /not been compacted for 3 hours.*--auto-compaction-retention/,
+    /not been compacted for 26 hours.*--auto-compaction-retention/,
   );
   expect(logged).toContain(discovery.storage.state.historyProblem);
 });

@@ -140,8 +140,15 @@ test("a certificate is a warning when its renewal fails or its end is near, and 
 test("a missing or old backup and a nearly full registry are warnings", () => {
   const backups = [undefined, 0, 2 * DAY_MS].map((time) => checkBackup(time, 0, 3 * DAY_MS).tone);
   expect(backups).toEqual(["warning", "warning", "good"]);
-  const getTone = (state: Partial<StorageState>) =>
-    checkStorage({ limit: 100, free: 50, protected: 0, protectedLimit: 50, ...state } as StorageState).tone;
+  const usual: Partial<StorageState> = {
+    limit: 100,
+    free: 50,
+    protected: 0,
+    protectedLimit: 50,
+    blindSpots: [],
+  };
+  const check = (state: Partial<StorageState>) => checkStorage({ ...usual, ...state } as StorageState);
+  const getTone = (state: Partial<StorageState>) => check(state).tone;
   expect([{}, { free: 10, warning: "nearly full" }, { free: 0, problem: "full" }].map(getTone)).toEqual([
     "good",
     "warning",
@@ -149,4 +156,8 @@ test("a missing or old backup and a nearly full registry are warnings", () => {
   ]);
   const others = [{ protected: 45 }, { historyProblem: "never compacted" }, { isCounting: true }];
   expect(others.map(getTone)).toEqual(["warning", "warning", "pending"]);
+  expect(check({ blindSpots: ["cannot measure"] })).toMatchObject({
+    tone: "warning",
+    problems: ["cannot measure"],
+  });
 });
