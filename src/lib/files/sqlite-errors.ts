@@ -18,6 +18,7 @@ const FAILURES = [
   ["notDatabase", ["SQLITE_NOTADB"], "it is not an SQLite database"],
   ["damaged", ["SQLITE_CORRUPT"], "it is damaged"],
   ["io", ["SQLITE_IOERR", "EIO"], "the disk reports an error", "check the system log for a failing disk"],
+  ["io", ["ESTALE"], "the file server has lost it", "check the server, and restart"],
 ] as const;
 
 interface CallerAdvice {

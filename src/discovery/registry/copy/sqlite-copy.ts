@@ -3,7 +3,6 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import Database from "better-sqlite3";
 import { getCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
@@ -13,7 +12,7 @@ import { CONVERTED_FORMAT } from "../sqlite/migrations.ts";
 import { openSqliteRegistry } from "../sqlite/open-sqlite.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
 import { backUpSqlite, finishBackup, isRegistryInUse } from "../sqlite/sqlite-backup.ts";
-import { PartialFile, withRegistryErrors } from "../sqlite/sqlite-file.ts";
+import { openExclusively, PartialFile, withRegistryErrors } from "../sqlite/sqlite-file.ts";
 import type { SqliteRegistry } from "../sqlite/sqlite-registry.ts";
 import { type OnDamaged, type StoreChange, StoreError } from "../store.ts";
 import type { CopiedToken, CopySource, CopyTarget, RegistryPosition } from "./copy-registry.ts";
@@ -46,7 +45,7 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
 }
 
 function hasOldFormat(file: string): boolean {
-  const db = new Database(file, { fileMustExist: true });
+  const db = openExclusively(file);
   try {
     return needsConversion(db);
   } finally {

@@ -86,13 +86,14 @@ export async function openBackupSocket(
   try {
     short = shortenSocketPath(path);
     await once(server.listen(short.path), "listening");
+    chmodSync(path, OWNER_ONLY);
   } catch (error) {
+    server.close();
     short?.release();
     logger.warn({ path, error }, "the registry can only be backed up while the service is stopped");
     return { close: () => Promise.resolve() };
   }
   server.once("close", short.release);
-  chmodSync(path, OWNER_ONLY);
   // A failed accept affects only that backup.
   server.on("error", (error) => logger.warn({ error }, "a backup could not connect"));
   return {

@@ -4,12 +4,12 @@
  */
 import { closeSync, existsSync, globSync, openSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
-import Database from "better-sqlite3";
+import type Database from "better-sqlite3";
 import { ADMIN_KEY_FILE } from "#discovery/config/public-defaults.ts";
 import { writePrivateFile } from "#net/pki/key-files.ts";
 import { readForeignPkiFile } from "#net/pki/reloading.ts";
 import { checkOnlyTables, checkRegistryFormat } from "./migrations.ts";
-import { withRegistryErrors } from "./sqlite-file.ts";
+import { openExclusively, withRegistryErrors } from "./sqlite-file.ts";
 
 export interface ServiceFile {
   /** Relative to the data directory. */
@@ -118,7 +118,7 @@ export function isBackup(file: string): boolean {
 
 function useDatabase<T>(file: string, work: (db: Database.Database) => T): T {
   return withRegistryErrors(file, () => {
-    const db = new Database(file, { fileMustExist: true });
+    const db = openExclusively(file);
     try {
       return work(db);
     } finally {
