@@ -9,14 +9,14 @@ import type { LiveTokens } from "./service/live-tokens.ts";
 
 /**
  * A front end may start before its store does, and then goes unchecked.
- * @param becomesPublic Shows that a registry which remembers nothing was private until now.
+ * @param lacksAdminKey Shows that a registry which remembers nothing was not public until now.
  * @throws UsageError
  */
 export async function checkLastStart(
   options: ServeOptions,
   registry: Registry,
   tokens: LiveTokens,
-  becomesPublic: boolean,
+  lacksAdminKey: boolean,
 ): Promise<void> {
   const hasTokens = async (kind: "any" | "custom"): Promise<boolean> => {
     const recordText = kind === "custom" ? '"isCustom":true' : undefined;
@@ -29,9 +29,8 @@ export async function checkLastStart(
     return false;
   };
   try {
-    // The next start would find the admin key that this one has generated, so the conclusion is stored.
-    if (becomesPublic) await registry.changeActivity(SERVED, (text) => parseServed(text) ?? PRIVATE_DEFAULTS);
-    const before = parseServed(await registry.readRecord(SERVED));
+    const before =
+      parseServed(await registry.readRecord(SERVED)) ?? (lacksAdminKey ? PRIVATE_DEFAULTS : undefined);
     if (before !== undefined) await checkDefaults(before, options, hasTokens);
   } catch (error) {
     if (!isOutage(error)) throw error;

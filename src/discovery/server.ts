@@ -88,9 +88,7 @@ export async function startServing(
     const fileTls =
       options.tls &&
       openServerTls({ ...options.tls, files: options.tls }, logger.child({ caller: "net/pki" }));
-    const becomesPublic = restoreKeys(options, logger);
-    const keyEvents = new EventLog(logger);
-    const access = new Access(options.access, logger.child({ caller: "discovery/access" }), keyEvents);
+    const lacksAdminKey = restoreKeys(options, logger);
 
     const zones = options.listenDns.length === 0 ? [] : buildZones(getZoneSettings(options));
     const store = await openRegistry(options, logger, hashZoneSettings(options));
@@ -103,7 +101,15 @@ export async function startServing(
       logger: logger.child({ caller: "discovery" }),
     });
     closers.push(() => discovery.close());
-    await checkLastStart(options, store.registry, discovery.tokens, becomesPublic);
+    await checkLastStart(options, store.registry, discovery.tokens, lacksAdminKey);
+    if (lacksAdminKey)
+      logger.warn(
+        { file: options.access.adminKeyFile },
+        "the registry exists but its admin key does not, so a new key is generated; " +
+          "to keep using an earlier key, put it in this file",
+      );
+    const keyEvents = new EventLog(logger);
+    const access = new Access(options.access, logger.child({ caller: "discovery/access" }), keyEvents);
     discovery.activity.include(() => keyEvents.counts);
     const follower =
       options.follow &&

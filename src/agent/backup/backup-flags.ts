@@ -1,5 +1,7 @@
 /** The flags for backups, which are the same in every command. Pure. */
+
 import { UsageError } from "#lib/errors.ts";
+import { UNEXPANDED } from "#lib/flags/check-text.ts";
 import { duration, type Flag, text, withoutVariable } from "#lib/flags/flags.ts";
 import { retentionFlag } from "../rules/backups/retention-flag.ts";
 
@@ -56,15 +58,14 @@ const LOOKALIKES: readonly (readonly [RegExp, string])[] = [
   [/\s#|^#/, "the comment would be part of the name; put it on a line of its own"],
   [/\r$/, "it ends with a carriage return; save the file that sets it with Unix line endings"],
   [/^\s|\s$|\p{Cc}/u, "it has outer white space or a control character; remove that"],
-  [/^["']/, "the quotes would be part of the name; remove them"],
-  [/^~|\$[\w{(]/, "nothing has expanded its ~ or its variable; write the full name"],
+  ...UNEXPANDED,
   [
     /^(?:none|off|no|false|disabled?|null|0|on|yes|true|enabled?|1|-)$/i,
     `it would be a folder on this machine; only \`quorate join --backup-to ${NO_BACKUPS}\` turns backups off, and ${AS_FOLDER}`,
   ],
-  // A colon in a time of day does not name a host.
+  // A colon in a time of day does not name a host. But `s3//bucket` lacks its colon, and `nas.example.com/etcd` is no folder.
   [
-    /^(?!s3:\/\/|rclone:|[^/:]*\d\d:\d\d)[^/]*:|^\\|^\/\/[^/]/i,
+    /^(?!s3:\/\/|rclone:|[^/:]*\d\d:\d\d)[^/]*:|^\\|^\/\/[^/]|^(?:s3|gs|https?|rclone)\/\/|^(?:[\w-]+\.){2,}[a-z]{2,}\/|^\d+(?:\.\d+){3}\//i,
     `it would be a folder on this machine; for another machine or a cloud, write rclone:REMOTE:PATH or s3://BUCKET/PREFIX, and ${AS_FOLDER}`,
   ],
 ];

@@ -261,6 +261,10 @@ const STATUS_FIELDS = {
     BOOLEAN,
     "whether the token has a member list or a domain, and so never expires. Such a token is never evicted either",
   ),
+  paused: describeOptional(
+    v.literal(true),
+    "set while a token that was restored from a backup takes no new founders",
+  ),
   lifetime: describe(TEXT, "until when the token and its DNS names last, and who needs them, in words"),
   cluster_id: describeOptional(
     TEXT,

@@ -151,6 +151,8 @@ export interface TokenStatus {
   readonly client_url?: string | undefined;
   readonly client_url_problem?: string | undefined;
   readonly permanent: boolean;
+  /** Set while a token that was restored from a backup takes no new founders. */
+  readonly paused?: true | undefined;
   readonly lifetime: string;
   readonly cluster_id?: string | undefined;
   readonly observed?: StatusObserved | undefined;

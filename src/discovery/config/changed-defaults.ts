@@ -8,12 +8,12 @@ import { UsageError } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import { SERVE_FLAGS, type ServeOptions } from "./serve-flags.ts";
+import { isLoopbackHost, SERVE_FLAGS, type ServeOptions } from "./serve-flags.ts";
 
 const SERVED = v.object({
   zones: v.array(v.string()),
-  /** Empty if the operator chose the addresses, because resolvers then do not rely on a default. */
-  defaultDnsAddresses: v.array(v.string()),
+  /** It leaves out a port that the operator chose on loopback, which is usually for a trial. */
+  dnsAddresses: v.array(v.string()),
   allowsCustomTokens: v.boolean(),
 });
 
@@ -22,7 +22,7 @@ export type Served = v.InferOutput<typeof SERVED>;
 /** What a private service serves without any flag. */
 export const PRIVATE_DEFAULTS: Served = {
   zones: [...SERVE_FLAGS.DNS["dns-zone"].fallback],
-  defaultDnsAddresses: [],
+  dnsAddresses: [],
   allowsCustomTokens: true,
 };
 
@@ -34,9 +34,9 @@ export function parseServed(text = ""): Served | undefined {
 export function describeServed(options: ServeOptions): Served {
   return {
     zones: options.listenDns.length === 0 ? [] : [...options.dnsZones],
-    defaultDnsAddresses: options.typed.has("listen-dns")
-      ? []
-      : options.listenDns.map(({ host, port }) => joinHostPort(host, port)),
+    dnsAddresses: options.listenDns
+      .filter(({ host }) => !options.typed.has("listen-dns") || !isLoopbackHost(host))
+      .map(({ host, port }) => joinHostPort(host, port)),
     allowsCustomTokens: options.allowCustomTokens,
   };
 }
@@ -60,9 +60,9 @@ export async function checkDefaults(
   const zones = before.zones.filter((zone) => !now.zones.includes(zone));
   addLoss("the DNS names in", "dns-zone", zones, now.zones);
   // The default of a public service is the machine's addresses, which may change. Only another port is our doing.
-  const ports = new Set(now.defaultDnsAddresses.map(getPort));
-  const addresses = before.defaultDnsAddresses.filter((address) => !ports.has(getPort(address)));
-  addLoss("DNS at", "listen-dns", addresses, now.defaultDnsAddresses);
+  const ports = new Set(now.dnsAddresses.map(getPort));
+  const addresses = before.dnsAddresses.filter((address) => !ports.has(getPort(address)));
+  addLoss("DNS at", "listen-dns", addresses, now.dnsAddresses);
   const dropsCustom =
     before.allowsCustomTokens && !now.allowsCustomTokens && !options.typed.has("allow-custom-tokens");
   if (dropsCustom && (await hasTokens("custom")))
@@ -76,7 +76,7 @@ export async function checkDefaults(
     losses.map((loss) => loss[field]).join(separator);
   throw new UsageError(
     `with the default settings, the service would stop serving ${list("what", " and ")}, which running clusters may need`,
-    { advice: `to keep serving, add \`${list("keep", " ")}\`; to stop, add \`${list("drop", " ")}\`` },
+    { advice: `to keep them, add \`${list("keep", " ")}\`; to drop them, add \`${list("drop", " ")}\`` },
   );
 }
 

@@ -147,9 +147,11 @@ export const SERVE_FLAGS = {
       "",
       "FILE",
     ),
-    "private-metrics": boolean("serve /metrics only to an admin key, or over loopback without a proxy"),
-    "require-owner-key": boolean(
-      "return an owner key with each new token, and require it to delete the token or a member",
+    "private-metrics": withEmptyVariableRejected(
+      boolean("serve /metrics only to an admin key, or over loopback without a proxy"),
+    ),
+    "require-owner-key": withEmptyVariableRejected(
+      boolean("return an owner key with each new token, and require it to delete the token or a member"),
     ),
   },
   Registry: {

@@ -84,11 +84,5 @@ export function restoreKeys({ etcd, data, access }: ServeOptions, logger: Logger
   const registry = join(data, REGISTRY_FILE);
   if (etcd !== undefined || !existsSync(registry)) return false;
   for (const change of unpackServiceFiles(registry)) logger.warn(change);
-  if (!access.generatesAdminKey || existsSync(access.adminKeyFile ?? "")) return false;
-  logger.warn(
-    { file: access.adminKeyFile },
-    "the registry exists but its admin key does not, so a new key is generated; " +
-      "to keep using an earlier key, put it in this file",
-  );
-  return true;
+  return access.generatesAdminKey && !existsSync(access.adminKeyFile ?? "");
 }

@@ -39,6 +39,6 @@ export async function setPaused(
 export function describePause(count: number): string {
   return (
     `paused ${plural(count, "waiting token")}, because a cluster may have formed since the backup; ` +
-    "if the service was stopped when the backup was taken, run `quorate registry reopen --all`"
+    "if the service was stopped when the backup was taken, run `quorate registry reopen --all` once it is running, with its --data-dir or --store flags"
   );
 }

@@ -41,7 +41,7 @@ export interface LogNote {
 }
 
 const USE_PROXY =
-  "use `quorate node --proxy on --initial-cluster NAME=PEER_URL,… --listen-client-urls URL`, or --discovery-srv in place of the list (see `quorate docs reference/proxy`)";
+  "use `quorate node --proxy on --initial-cluster NAME=PEER_URL,… --listen-client-urls URL` with the members' peer ports, usually 2380, or --discovery-srv in place of the list (see `quorate docs reference/proxy`)";
 
 /** The subcommands of the `etcd` program, with advice on what takes their place. */
 export const PROXY_COMMANDS: ReadonlyMap<string, string> = new Map([

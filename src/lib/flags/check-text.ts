@@ -15,6 +15,12 @@ const COMMENT = /\s#.*/s;
 /** etcd itself would accept such a value, which doctor must know. */
 export class StrayTextError extends Error {}
 
+/** A shell would have removed or replaced these, but systemd and Docker pass them on. */
+export const UNEXPANDED: readonly (readonly [RegExp, string])[] = [
+  [/^["']/, "the quotes would be part of the name; remove them"],
+  [/^~|\$[\w{(]/, "nothing has expanded its ~ or its variable; write the full name"],
+];
+
 export function isVerbatim(flag: Flag<unknown>): boolean {
   return flag.isVerbatim ?? VERBATIM.test(flag.placeholder);
 }
@@ -24,8 +30,14 @@ export function isVerbatim(flag: Flag<unknown>): boolean {
  * @throws Error if the flag rejects the text, or would take outer white space or a comment for part of its value.
  */
 export function parseText(flag: Flag<unknown>, text: string): unknown {
+  if (isVerbatim(flag)) return flag.parse(text);
+  const isPath = /DIR|FILE/.test(flag.placeholder) && !text.startsWith("./");
+  // Deeper in a path, a dollar sign may belong to the name, as in the home folder of a Windows machine's account.
+  const mistake = isPath ? UNEXPANDED.find(([pattern]) => text.search(pattern) === 0)?.[1] : undefined;
+  if (mistake !== undefined)
+    throw new StrayTextError(`${mistake}, or begin with ./ if that is its real name`);
   const clean = text.replace(COMMENT, "").trim();
-  if (clean === text || isVerbatim(flag)) return flag.parse(text);
+  if (clean === text) return flag.parse(text);
   const hasComment = COMMENT.test(text);
   // White space is never part of a URL, and a Kubernetes Secret often ends with a line break.
   const value = flag.parse(flag.placeholder === "URL" && !hasComment ? clean : text);

@@ -11,6 +11,8 @@ import { hasNoCertificate, openTlsSide } from "../member/node-tls.ts";
 export interface MemberTls extends ClientTls {
   /** Returns the way out if a connection has failed because one side does not accept the other's certificate. */
   readonly advise: (error: unknown) => string | undefined;
+  /** Whether the proxy has a certificate that it does not present. */
+  readonly isWithheld: boolean;
 }
 
 const NO_PAIR = { certFile: "", keyFile: "" };
@@ -45,6 +47,7 @@ export async function openMemberTls(config: NodeConfig, front: TlsSide, logger: 
   };
   return {
     ...client,
+    isWithheld: own !== undefined && open !== undefined,
     advise(error) {
       if (isDistrusted(error))
         return "give the proxy the members' CA with --trusted-ca-file, or --auto-tls if they use that flag";

@@ -38,6 +38,8 @@ export interface TunnelsOptions {
   readonly upstream: Upstream;
   /** A read-only proxy relays nothing, because it cannot tell writes from reads. */
   readonly isReadonly: boolean;
+  /** See `MemberTls`. */
+  readonly isWithheld: boolean;
   readonly logger: Logger;
 }
 
@@ -67,7 +69,7 @@ export class Tunnels {
   }
 
   async #forward(client: Socket): Promise<void> {
-    const { cluster, upstream, isReadonly } = this.#options;
+    const { cluster, upstream, isReadonly, isWithheld } = this.#options;
     if (isReadonly) {
       this.#info({}, "a read-only proxy forwards HTTP/1.1 only");
       // Clients would retry `Unavailable` until their deadline, and then report that instead.
@@ -76,6 +78,10 @@ export class Tunnels {
     const unread = getBudgetAccount(client)?.addMeter(() => client.readableLength);
     const untilMs = performance.now() + WAIT.limitMs;
     while (!client.destroyed) {
+      // Waiting cannot help here, and etcdctl would give up before it hears which flag the proxy lacks.
+      const { all } = cluster.endpoints;
+      if (isWithheld && all.length > 0 && all.every(({ tlsProblem }) => tlsProblem !== undefined))
+        return this.#refuse(client, Code.failedPrecondition, cluster.explain());
       if (performance.now() >= untilMs) return this.#refuse(client, Code.unavailable, cluster.explain());
       unread?.update();
       const connection = await upstream.connect({

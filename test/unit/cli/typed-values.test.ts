@@ -100,6 +100,16 @@ test.for([" %", "% ", "%\r", "%\n", "\ufeff%", "%  # a comment", "%\t#comment"])
   },
 );
 
+test.for(['"data"', "'data'", "~/data", "$HOME/data", `\${STATE_DIRECTORY}/data`])(
+  "no flag for a file or a directory takes %j for its name, unless it begins with ./",
+  (text) => {
+    const paths = settings.filter(({ flag }) => /^(?:DIR|FILE)$/.test(flag.placeholder) && !isVerbatim(flag));
+    expect(paths.length).toBeGreaterThan(100);
+    expect(listNames(paths.filter((setting) => readFlag(setting, text) !== REJECTED))).toEqual([]);
+    expect(listNames(paths.filter((setting) => readFlag(setting, `./${text}`) === REJECTED))).toEqual([]);
+  },
+);
+
 test("every flag with a choice of words reads upper case like lower case, or leaves it to be rejected", () => {
   const misread = settings.filter((setting) =>
     setting.flag.choices?.some((word) => {
@@ -163,6 +173,8 @@ test("an empty variable is ignored, as in etcd, unless that would open the servi
   expect(heeded.map((setting) => [setting.command, setting.name, readVariable(setting, "")])).toEqual([
     ["quorate serve", "client-crl-file", REJECTED],
     ["quorate serve", "new-key", REJECTED],
+    ["quorate serve", "private-metrics", REJECTED],
+    ["quorate serve", "require-owner-key", REJECTED],
     ["quorate serve", "data-dir", REJECTED],
     ["quorate serve", "listen-dns", []],
   ]);

@@ -81,7 +81,7 @@ test("--public only drops custom tokens if a flag says so", async () => {
   await serveOnce([...flags, PUBLIC, "--allow-custom-tokens=false"]);
 });
 
-test("the default DNS port does not move unasked, but one that the operator chose may", async () => {
+test("no default moves the DNS port, unless the operator had chosen it on loopback", async () => {
   const check = (before: string[], now: string[]) =>
     checkDefaults(describeServed(readOptions(...before)), readOptions(...now), (kind) =>
       Promise.resolve(kind === "any"),
@@ -91,6 +91,7 @@ test("the default DNS port does not move unasked, but one that the operator chos
     /DNS at 127.0.0.1:8053.*--listen-dns '?127.0.0.1:8053,/,
   );
   await check([], [PUBLIC, zone, "--listen-dns=127.0.0.1:8053"]);
+  await expect(check(["--listen-dns=0.0.0.0:53"], [])).rejects.toThrow("DNS at 0.0.0.0:53");
   await check([], [PUBLIC, "--listen-dns="]);
   await check(["--listen-dns=127.0.0.1:5353"], []);
 });

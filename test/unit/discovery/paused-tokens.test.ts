@@ -86,6 +86,15 @@ test("a start that dies after it has opened a backup leaves the pause to the nex
   expect([await register(url + unused, 1), existsSync(mark)]).toEqual([403, false]);
 });
 
+test("doctor says how to reopen a paused token, and not to start its members", async () => {
+  const { file, unused } = await backUp();
+  const { url } = await startService(await RESTORES["in place"]?.(file));
+  await register(url + unused, 1);
+  const { code, stdout } = await runHere(["doctor", url + unused]);
+  expect([code, stdout.match(/fix:/g)?.length]).toEqual([1, 1]);
+  expect(stdout).toMatch(/registry\s+reopen/);
+});
+
 test("reopening says what it needs", async () => {
   const reopen = (...args: string[]) =>
     runHere(["registry", "reopen", `--data-dir=${createTemporaryFolder()}`, ...args]);

@@ -33,7 +33,7 @@ export const reopen = defineCommand({
     const hash = name === undefined ? undefined : hashToken(extractToken(toPageUrl(name)) as Token);
     const count = await reopenTokens(findRegistry(values, given).store, hash);
     if (count === 0 && hash !== undefined)
-      throw new RefusedError("token_unknown", "the registry has no such token that is paused", {
+      throw new RefusedError("token_unknown", "this token is not paused, or the registry does not have it", {
         advice: 'check the token with `curl "$URL?status"`',
       });
     process.stdout.write(`Reopened ${plural(count, "token")}\n`);

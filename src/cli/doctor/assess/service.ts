@@ -32,6 +32,7 @@ export interface ServiceFacts {
   /** The members that were last seen, or else the founders. Undefined until all founders have registered. */
   readonly listing?: TokenListing | undefined;
   readonly refusals: readonly StatusRefusal[];
+  readonly isPaused?: boolean | undefined;
   /** The names of the members that registered with another spelling of the token. */
   readonly otherSpelling: readonly string[];
   /** The names of the founders that may register although they are listed, because they have never started. */
@@ -43,7 +44,7 @@ export interface ServiceFacts {
  * @param isWaiting True while the token is incomplete. After that, a rejection affects only the rejected machine.
  */
 export function* assessTokenService(
-  { healthUrl, state, reason, fullness, refusals }: ServiceFacts,
+  { healthUrl, state, reason, fullness, refusals, isPaused }: ServiceFacts,
   isWaiting: boolean,
 ): Generator<Finding> {
   if (state === "failing")
@@ -64,6 +65,14 @@ export function* assessTokenService(
       `the health of the discovery service is unknown: ${reason}`,
       `run \`curl ${quoteForShell(healthUrl)}\``,
     );
+  if (isPaused === true) {
+    yield error(
+      "token_incomplete",
+      "the token takes no new founders, because the service was restored from a backup, and its cluster may have formed since",
+      "if the cluster is running, add members to it; if it never started, get a new token, or let the operator run `quorate registry reopen URL`",
+    );
+    return;
+  }
   // Keep only the latest refusal of each member, because a member that restarts in a loop is rejected many times for
   // the same reason.
   const sorted = refusals.toSorted((a, b) => a.time.localeCompare(b.time));

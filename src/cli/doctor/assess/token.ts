@@ -258,7 +258,7 @@ function assessFound(
     ...assessReach(newcomer === undefined ? present : [...members, newcomer], voters, missing > 0),
     ...(newcomer === undefined ? [] : assessSpelling(newcomer, service?.otherSpelling ?? [])),
     ...(becomesProxy ? [] : own),
-    ...(missing > 0 ? [describeIncomplete(names, missing, self)] : []),
+    ...(missing > 0 && service?.isPaused !== true ? [describeIncomplete(names, missing, self)] : []),
     ...assessSize(voters),
     ...assessTokenWarnings(service?.followed),
   );

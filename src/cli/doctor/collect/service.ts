@@ -56,6 +56,7 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
       followed: status && status.kind !== "signed" ? await toFollowedFacts(status) : undefined,
       lifetime: status?.lifetime.split(";")[0]?.slice(0, REASON_LENGTH_MAX),
       listing: status && toListing(status),
+      isPaused: status?.paused,
       refusals: status === undefined ? [] : listOpenRefusals(status),
       // A member without `from` has not registered.
       otherSpelling: members

@@ -54,7 +54,8 @@ test.concurrent("a proxy only presents its certificate for clients without one i
     const withholding = await startProxy(command, tls);
     await withholding.program.waitForOutput(/proxy is not forwarding requests.*--proxy-lend-cert/);
     const [output, response] = await Promise.all([
-      withholding.ctl("get secret"),
+      // etcdctl must hear the reason before its usual deadlines.
+      withholding.ctl("get secret --command-timeout=2500ms"),
       fetch(`${withholding.url}/version`),
     ]);
     expect(output).toContain(LEND);

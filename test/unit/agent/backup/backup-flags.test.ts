@@ -9,6 +9,8 @@ test.for([
   ["azure:backups/x", "rclone:REMOTE:PATH"],
   ["backup@nas:/srv", "rclone:REMOTE:PATH"],
   ["10.0.1.10:/srv", "rclone:REMOTE:PATH"],
+  ["s3//bucket/prod", "s3://BUCKET/PREFIX"],
+  ["nas.example.com/backups", "begin with ./"],
   ["//nas/share", "rclone:REMOTE:PATH"],
   [String.raw`\\nas\share`, "rclone:REMOTE:PATH"],
   ["off", "turns backups off"],

@@ -88,6 +88,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
   const upstream = new Upstream({ tls, ...timeouts });
   const metrics = createProxyMetrics();
   const tunnels = new Tunnels({
+    isWithheld: false,
     cluster,
     upstream,
     isReadonly,
