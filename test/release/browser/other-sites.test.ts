@@ -8,7 +8,8 @@ import { startService } from "./support/service.ts";
 
 test("over plain HTTP, another website cannot create a DNS token, but a token's own form works", async (context) => {
   const [lab, executablePath] = openLab(context, chromiumFound);
-  const service = await startService([]);
+  // With a reverse proxy, the service accepts any host name, as it does on a LAN.
+  const service = await startService(["--trust-proxy=127.0.0.9/32", "--follow=off"]);
   lab.onClose(() => service.close());
   const newPath = "/new?member=infra0=http://10.0.1.10:2380";
   const serviceUrl = service.url.replace("127.0.0.1", "discovery.example.com");
