@@ -1,11 +1,12 @@
 /** Keeps the service's certificate valid: stores it, renews it, and backs off after failures. */
 import { createPrivateKey, generateKeyPairSync, hash } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SecureContextOptions } from "node:tls";
 import { Registry as MetricRegistry } from "@prometheus-io/client";
 import type { Logger } from "pino";
+import * as v from "valibot";
 import { getErrorMessage } from "#lib/errors.ts";
 import { Metrics } from "#lib/metrics.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
@@ -16,14 +17,27 @@ import { isSignedBy, parsePemCertificates, parsePemPrivateKey } from "#net/pki/k
 import { readPkiFile, unusableFileError } from "#net/pki/reloading.ts";
 import { checkContext, DEFAULT_PROTOCOL } from "#net/pki/secure-context.ts";
 import type { ServerTls } from "#net/pki/tls.ts";
+import { RETRY_AFTER_MS_MAX } from "./ask-ca.ts";
 import { type CertificateOrder, orderCertificate } from "./order-certificate.ts";
-import { computeRenewalTime, computeRetryDelay, type Validity } from "./renewal-times.ts";
+import { fetchRenewalTime } from "./renewal-info.ts";
+import {
+  computeOrderInterval,
+  computeRenewalTime,
+  computeRetryDelay,
+  type Validity,
+} from "./renewal-times.ts";
 
 export type AcmeOptions = Pick<CertificateOrder, "directory" | "host" | "contact" | "binding">;
 
 interface IssuedCertificate extends Validity {
   readonly material: SecureContextOptions;
+  /** In PEM. */
+  readonly leaf: string;
 }
+
+/** An unfinished order. `renews` is the certificate that was in use when it was placed, or empty. */
+const STORED_ORDER = v.object({ url: v.string(), key: v.string(), renews: v.string(), placedMs: v.number() });
+type StoredOrder = v.InferOutput<typeof STORED_ORDER>;
 
 interface RetryState {
   readonly failures: number;
@@ -37,10 +51,10 @@ const ORDER_MS = 300_000;
  * Timers do not account for clock changes or a suspended machine, so a long wait is split into steps of this length.
  */
 const WAIT_STEP_MS = 600_000;
-/** A longer Retry-After is shortened. Let's Encrypt's longest limit spans a week. */
-const RETRY_AFTER_MS_MAX = 7 * 24 * 3_600_000;
 /** The CA's clock may be this far ahead of ours. */
 const CLOCK_SKEW_MS = 300_000;
+/** The pause between two requests for renewal information. Retry-After sets it within these limits (RFC 9773 §4.3). */
+const CHECK_MS = { min: 3_600_000, normal: 6 * 3_600_000, max: 24 * 3_600_000 };
 const ERROR_CHARS_MAX = 1000;
 
 export class ManagedCertificate implements ServerTls {
@@ -50,12 +64,16 @@ export class ManagedCertificate implements ServerTls {
   readonly challenges = new Map<string, string>();
   readonly #options: AcmeOptions;
   readonly #logger: Logger;
-  readonly #files: Readonly<Record<"account" | "certificate" | "retry", string>>;
+  readonly #files: Readonly<Record<"account" | "certificate" | "retry" | "order", string>>;
   /** A hash of the external account binding, if there is one. */
   readonly #bindingHash: string | undefined;
   readonly #stop = new AbortController();
   #issued: IssuedCertificate | undefined;
   #retry: RetryState;
+  #order: StoredOrder | undefined;
+  /** When the CA wants the certificate renewed. */
+  #suggestedMs = Infinity;
+  #nextCheckMs = 0;
   #running: Promise<void> | undefined;
 
   /** Loads the stored certificate, or creates the account's key. @throws EnvironmentError for an unreadable key. */
@@ -66,7 +84,8 @@ export class ManagedCertificate implements ServerTls {
     const certificate = path(`${options.host}.pem`);
     this.#options = options;
     this.#logger = logger;
-    this.#files = { account, certificate, retry: path(`${options.host}.retry.json`) };
+    const order = path(`${options.host}.order.json`);
+    this.#files = { account, certificate, order, retry: path(`${options.host}.retry.json`) };
     // Read the binding now, so that a mistake is reported at startup. The first order may be months away.
     const { binding } = options;
     this.#bindingHash = binding && hash("sha256", `${binding.kid} ${binding.readHmacKey()}`);
@@ -81,9 +100,9 @@ export class ManagedCertificate implements ServerTls {
         "the stored certificate cannot be used; ordering a new one",
       );
     }
+    this.#order = readOrder(order, this.#issued);
     // A crash just after the certificate was stored leaves the record of an unfinished attempt.
-    if (computeRenewalTime(this.#issued) > Date.now())
-      this.#retry = { ...this.#retry, failures: 0, error: "" };
+    if (this.#dueMs > Date.now()) this.#retry = { ...this.#retry, failures: 0, error: "" };
     const metrics = new Metrics(this.metrics, "quorate_certificate_");
     metrics.computedGauge(
       "expiry_timestamp_seconds",
@@ -106,9 +125,13 @@ export class ManagedCertificate implements ServerTls {
    */
   get renewal(): { readonly at: number; readonly error: string } {
     return {
-      at: Math.max(computeRenewalTime(this.#issued), this.#retry.notBeforeMs),
+      at: Math.max(this.#dueMs, this.#retry.notBeforeMs),
       error: this.#retry.error,
     };
+  }
+
+  get #dueMs(): number {
+    return this.#order ? 0 : Math.min(computeRenewalTime(this.#issued), this.#suggestedMs);
   }
 
   /** Every handshake fails until the first certificate arrives. */
@@ -134,10 +157,32 @@ export class ManagedCertificate implements ServerTls {
     const { signal } = this.#stop;
     if (this.#retry.failures > 0 && this.#retry.notBeforeMs > Date.now()) this.#logFailure();
     while (!signal.aborted) {
-      const waitMs = Math.max(computeRenewalTime(this.#issued), this.#retry.notBeforeMs) - Date.now();
-      if (waitMs <= 0) await this.#attempt();
+      const now = Date.now();
+      // Only ask about a valid certificate: RFC 9773 §4.3 forbids it later, and before then our clock must be wrong.
+      const { leaf = "", fromMs = 0, toMs = 0 } = this.#issued ?? {};
+      const earliestMs = Math.max(this.#nextCheckMs, this.#retry.notBeforeMs, fromMs - CLOCK_SKEW_MS);
+      const checkMs = now < toMs ? earliestMs : Infinity;
+      const waitMs = Math.min(checkMs, this.renewal.at) - now;
+      if (checkMs <= now) await this.#checkRenewalInfo(leaf);
+      else if (waitMs <= 0) await this.#attempt();
       else await sleep(Math.min(waitMs, WAIT_STEP_MS), undefined, { signal }).catch(() => undefined);
     }
+  }
+
+  /** A new certificate does not bring the next check forward, so a CA that always says "now" cannot cause a loop. */
+  async #checkRenewalInfo(leaf: string): Promise<void> {
+    const { signal } = this.#stop;
+    let pauseMs = 0;
+    const onPause = (ms: number): void => void (pauseMs = ms);
+    try {
+      this.#suggestedMs = await fetchRenewalTime(this.#options.directory, leaf, signal, onPause);
+    } catch (cause) {
+      const error = truncate(toPrintable(getErrorMessage(cause)), ERROR_CHARS_MAX);
+      if (!signal.aborted) this.#logger.warn({ error }, "cannot ask the CA whether to renew early");
+      pauseMs ||= CHECK_MS.min;
+    }
+    this.#nextCheckMs =
+      Date.now() + Math.min(Math.max(pauseMs || CHECK_MS.normal, CHECK_MS.min), CHECK_MS.max);
   }
 
   async #attempt(): Promise<void> {
@@ -151,17 +196,27 @@ export class ManagedCertificate implements ServerTls {
     let retryAfterMs = 0;
     let awaited = "its first response";
     try {
-      this.#store(buildFailedState("the service stopped during the attempt"));
+      const recordAttempt = (): void =>
+        this.#store(buildFailedState("the service stopped during the attempt", retryAfterMs));
+      recordAttempt();
       this.#issued = await this.#obtain(AbortSignal.any([this.#stop.signal, timeout]), {
         onRetryAfter(timeMs) {
-          retryAfterMs = Math.min(timeMs, Date.now() + RETRY_AFTER_MS_MAX) || 0;
+          retryAfterMs = timeMs;
+          recordAttempt();
         },
         onWait(what) {
           awaited = what;
         },
       });
-      // Pause even after a success, in case the new certificate is already due for renewal.
-      this.#retry = { failures: 0, notBeforeMs: Date.now() + computeRetryDelay(1, this.#issued), error: "" };
+      this.#suggestedMs = Infinity;
+      this.#order = undefined;
+      // If our clock is far ahead, every new certificate is already due for renewal, so pause even after a success.
+      const intervalMs = Math.min(computeOrderInterval(this.#issued), (this.#issued.toMs - Date.now()) / 2);
+      const pauseMs = Math.max(
+        computeRetryDelay(1, this.#issued),
+        this.#dueMs <= Date.now() ? intervalMs : 0,
+      );
+      this.#retry = { failures: 0, notBeforeMs: Date.now() + pauseMs, error: "" };
       this.#logger.info(
         {
           host: this.#options.host,
@@ -177,10 +232,15 @@ export class ManagedCertificate implements ServerTls {
         : getErrorMessage(error);
       this.#retry = buildFailedState(reason, retryAfterMs);
       this.#logFailure();
+      // The CA may never finish this order, or may keep sending a certificate that we cannot use.
+      if (Date.now() - (this.#order?.placedMs ?? Infinity) > computeOrderInterval(this.#issued))
+        this.#order = undefined;
     }
-    this.challenges.clear();
+    // The CA may still be validating an unfinished order.
+    if (this.#order === undefined) this.challenges.clear();
     try {
       this.#store(this.#retry);
+      if (this.#order === undefined) rmSync(this.#files.order, { force: true });
     } catch {
       // The next attempt writes this file again, and reports the error if that fails too.
     }
@@ -191,11 +251,17 @@ export class ManagedCertificate implements ServerTls {
     events: Pick<CertificateOrder, "onRetryAfter" | "onWait">,
   ): Promise<IssuedCertificate> {
     const { host, directory } = this.#options;
-    const key = generatePrivateKey();
+    const key = this.#order?.key ?? generatePrivateKey();
     const chain = await orderCertificate({
       ...this.#options,
       accountKey: String(readPkiFile("key", this.#files.account)),
       key,
+      url: this.#order?.url,
+      onOrder: (url) => {
+        const order = { url, key, renews: this.#issued?.leaf ?? "", placedMs: Date.now() };
+        writePrivateFile(this.#files.order, JSON.stringify(order));
+        this.#order = order;
+      },
       challenges: this.challenges,
       onTerms: (terms) =>
         this.#logger.info(
@@ -206,11 +272,14 @@ export class ManagedCertificate implements ServerTls {
       signal,
     });
     const issued = parseCertificate("the CA's certificate", Buffer.from(key + chain), host);
-    if (issued.fromMs > Date.now() + CLOCK_SKEW_MS || issued.toMs <= Date.now())
+    const isEarly = issued.fromMs > Date.now() + CLOCK_SKEW_MS;
+    // Clients have their own clocks, so a certificate that seems early to us is better than none.
+    if (issued.toMs <= Date.now() || (isEarly && (this.#issued?.toMs ?? 0) > Date.now()))
       throw unusableFileError(
         "the CA's certificate",
         "it has expired or is not yet valid; check this machine's clock",
       );
+    if (isEarly) this.#logger.warn("the new certificate is not yet valid; check this machine's clock");
     writePrivateFile(this.#files.certificate, key + chain);
     return issued;
   }
@@ -271,7 +340,8 @@ function parseCertificate(name: string, pem: Buffer, host: string): IssuedCertif
     throw unusableFileError(name, "its chain is broken");
   const material = { cert: pem, key: pem, ...DEFAULT_PROTOCOL };
   checkContext(material, [name]);
-  return { material, fromMs: leaf.validFromDate.getTime(), toMs: leaf.validToDate.getTime() };
+  const fromMs = leaf.validFromDate.getTime();
+  return { material, leaf: String(leaf), fromMs, toMs: leaf.validToDate.getTime() };
 }
 
 /**
@@ -290,6 +360,17 @@ function readRetry(file: string, bindingHash: string | undefined): RetryState {
     // The next attempt replaces the file.
   }
   return { failures: 0, notBeforeMs: 0, error: "" };
+}
+
+/** Returns the unfinished order, unless its file is damaged, or another certificate has arrived since. */
+function readOrder(file: string, issued: IssuedCertificate | undefined): StoredOrder | undefined {
+  try {
+    const order = v.parse(STORED_ORDER, JSON.parse(readFileSync(file, "utf8")));
+    createPrivateKey(order.key);
+    return issued === undefined || order.renews === issued.leaf ? order : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 function generatePrivateKey(): string {

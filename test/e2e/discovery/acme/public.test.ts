@@ -1,5 +1,5 @@
 /** `quorate serve --public` with pebble, the test CA of Let's Encrypt, and with real etcd. */
-import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -141,6 +141,23 @@ test.concurrent("a short-lived certificate is renewed without a restart, and sta
   });
   expect(await site.serial()).toBe(renewed);
   expect(await site.metrics()).toMatch(/^quorate_certificate_failures [1-9]/m);
+});
+
+test.concurrent("a certificate that could not be stored is fetched again after a restart, without a new order", async (context) => {
+  const [lab] = openLab(context, pebble);
+  const site = await prepare(lab);
+  const ca = await site.startPebble();
+  const stem = join(lab.dir, `quorate-data/acme/localhost-${site.ca.port}-dir/localhost`);
+  mkdirSync(`${stem}.pem`, { recursive: true });
+  const service = site.serve();
+  await service.waitForOutput(FAILED);
+  await service.stop("SIGKILL");
+  expect(statSync(`${stem}.order.json`).mode & 0o777).toBe(0o600);
+  rmdirSync(`${stem}.pem`);
+  rmSync(`${stem}.retry.json`);
+  await site.serve().waitForOutput(OBTAINED);
+  expect(await site.curl("--cacert", site.root, `${site.url}/health`)).toBe("OK");
+  expect(ca.output.match(/Issued certificate serial/g)).toHaveLength(1);
 });
 
 test.concurrent("a failed validation says what to check, and visitors learn that there is no certificate", async (context) => {

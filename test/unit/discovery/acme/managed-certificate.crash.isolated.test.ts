@@ -12,6 +12,7 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 vi.mock("#discovery/acme/order-certificate.ts", () => ({
   orderCertificate: vi.fn<typeof orderCertificate>(),
 }));
+vi.mock("#discovery/acme/renewal-info.ts", () => ({ fetchRenewalTime: () => Promise.resolve(Infinity) }));
 
 const HOST = "discovery.example.com";
 const DAY_MS = 86_400_000;

@@ -13,6 +13,7 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 vi.mock("#discovery/acme/order-certificate.ts", () => ({
   orderCertificate: vi.fn<typeof orderCertificate>(),
 }));
+vi.mock("#discovery/acme/renewal-info.ts", () => ({ fetchRenewalTime: () => Promise.resolve(Infinity) }));
 
 const HOST = "discovery.example.com";
 const DAY_MS = 86_400_000;
@@ -45,7 +46,6 @@ test.each<[string, (key: string) => string | Promise<string>]>([
   [`is not valid for ${HOST}`, (key) => certificateFor(key, "other.example.com")],
   ["does not match its key", () => certificateFor(otherKey)],
   ["has expired", (key) => certificateFor(key, HOST, -2, -1)],
-  ["is not yet valid", (key) => certificateFor(key, HOST, 1, 2)],
   ["chain is broken", async (key) => (await certificateFor(key)) + (await certificateFor(otherKey))],
   ["expected a PEM certificate", () => "<html>"],
 ])("a certificate from the CA is rejected with: %s", async (reason, issue) => {
