@@ -223,8 +223,9 @@ export interface BackupStoreAccess {
  * Opens a cluster's backups from plain data, which a child process can receive. It contacts no destination and creates
  * no file.
  */
-export async function openStore({ location, keys, destination }: BackupStoreAccess): Promise<BackupStore> {
-  return new BackupStore(destination ?? (await openDestination(location)), createEncryptedFormat(keys));
+export async function openStore(access: BackupStoreAccess, signal?: AbortSignal): Promise<BackupStore> {
+  const destination = access.destination ?? (await openDestination(access.location, signal));
+  return new BackupStore(destination, createEncryptedFormat(access.keys));
 }
 
 /**

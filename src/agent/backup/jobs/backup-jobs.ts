@@ -42,7 +42,7 @@ export interface RunningBackupInput extends BackupStoreAccess {
   readonly workFolder: string;
 }
 
-/** A signal that never aborts. A job needs no other, because the agent cancels a job by killing its process. */
+/** A signal that never aborts. The agent cancels a job by ending its process. */
 const NEVER = new AbortController().signal;
 
 /**
@@ -68,7 +68,12 @@ export async function backUpRunning(
   });
   const revision = Math.max(info.revision, snapshot.revision);
   const lastEntry = { term: info.lastEntry.term, index: snapshot.index };
-  const store = await openStore(input);
+  const stop = new AbortController();
+  const store = await openStore(input, stop.signal);
+  // A bucket keeps the parts of an unfinished upload, so abort it before this process ends.
+  if (input.location.startsWith("s3://"))
+    for (const signal of ["SIGTERM", "SIGINT"])
+      process.on(signal, () => stop.abort(new Error("the process was told to stop")));
   // Do not let a backup appear before its time, because a restore to the present would pass it over.
   await sleep(Math.min(Math.max(0, time - Date.now()), 1000));
   const uncompressedBytes = statSync(file).size;

@@ -27,6 +27,8 @@ export const PIECES_MEMORY_MIB = 768;
  * has stalled for this long, which is more than a bucket may take for one request.
  */
 const STALL_MS = 1_200_000;
+/** A cancelled job without `finish` gets SIGTERM, and if it handles that, this much time to clean up. */
+const GRACE_MS = 3000;
 /** The rest of a job's standard error is dropped. */
 const OUTPUT_LENGTH_MAX = 1000;
 
@@ -57,7 +59,12 @@ export async function runJob<Name extends keyof Jobs>(
   };
   const kill = (): void => void child.kill("SIGKILL");
   const terminate = (): void => void child.kill("SIGTERM");
-  signal.addEventListener("abort", kill);
+  const cancel = (): void => {
+    if (finish !== undefined) return kill();
+    terminate();
+    setTimeout(kill, GRACE_MS).unref();
+  };
+  signal.addEventListener("abort", cancel);
   finish?.addEventListener("abort", terminate);
   child.on("error", (error) => note(error.message));
   child.stderr?.setEncoding("utf8").on("data", note);
@@ -81,7 +88,7 @@ export async function runJob<Name extends keyof Jobs>(
   const ending = await new Promise<string>((resolve) => {
     child.once("close", (code, killedBy) => resolve(killedBy ?? `exit code ${code}`));
   });
-  signal.removeEventListener("abort", kill);
+  signal.removeEventListener("abort", cancel);
   finish?.removeEventListener("abort", terminate);
 
   signal.throwIfAborted();

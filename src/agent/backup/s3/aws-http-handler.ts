@@ -8,9 +8,11 @@ import { subscribe } from "node:diagnostics_channel";
 import type { Agent, ClientRequest, IncomingMessage } from "node:http";
 import { Agent as SecureAgent } from "node:https";
 import { addAbortSignal, PassThrough, Readable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { SecureContext } from "node:tls";
 import { callbackify } from "node:util";
 import { HttpRequest, type HttpResponse } from "@smithy/core/protocols";
+import { getRetryAfterHint } from "@smithy/core/retry";
 import { NodeHttpHandler } from "@smithy/node-http-handler";
 import { readBody } from "#lib/bytes/body-buffer.ts";
 import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
@@ -106,6 +108,9 @@ export class AwsHttpHandler {
       const bytes = await readBody(addAbortSignal(deadline, body), RESPONSE_BYTES_MAX);
       handler.destroy();
       onResponse?.(bytes.length);
+      // The library shortens a Retry-After to 5 s, and ignores it after its last attempt, so wait here, for a step at most.
+      const pauseMs = response.statusCode < 400 ? 0 : Number(getRetryAfterHint(response)) - Date.now();
+      if (pauseMs > 0) await sleep(Math.min(pauseMs, this.#stepMs), undefined, { signal: abortSignal });
       response.body = Readable.from([bytes]);
       return { response };
     } catch (error) {

@@ -6,6 +6,8 @@ import {
   CreateMultipartUploadCommand,
   DeleteObjectCommand,
   GetObjectCommand,
+  HeadObjectCommand,
+  ListMultipartUploadsCommand,
   ListObjectsV2Command,
   PutObjectCommand,
   S3Client,
@@ -13,7 +15,7 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { defaultProvider } from "@aws-sdk/credential-provider-node";
-import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import type { Chunks, Destination, StoredFile } from "../destination.ts";
 import { splitIntoBlocks } from "../streaming-aead.ts";
 import { type AwsCallOptions, AwsHttpHandler, guardMetadataRequests } from "./aws-http-handler.ts";
@@ -30,6 +32,13 @@ const OBJECT_BYTES_MAX = 10_000 * PART_BYTES;
 /** A server may need several minutes to join the parts of a large upload. */
 const COMPLETION_STEPS = 15;
 const ABORT_TIMEOUT_MS = 5000;
+/** An unfinished upload of this age belongs to a killed process. */
+const ABANDONED_MS = 24 * 3_600_000;
+const OWN_NAME = /^(?:(?:cluster|discovery)-[^/]*\.(?:backup|db)$|pieces-[^/]+\/\d{4})/;
+/** A download fails if its connection breaks more often. */
+const RESUMPTIONS_MAX = 3;
+/** S3 sends these errors with status 400. */
+const STALE_TOKEN = /^(?:ExpiredToken|InvalidToken|TokenRefreshRequired)/;
 
 export class S3Destination implements Destination {
   readonly location: string;
@@ -71,6 +80,7 @@ export class S3Destination implements Destination {
     const object = this.#object(name);
     const completionOptions: AwsCallOptions = { ...options, steps: COMPLETION_STEPS };
     const parts = [];
+    let bytes = 0;
     let upload: (typeof object & { UploadId: string | undefined }) | undefined;
     try {
       for await (const { block, index, isLast } of splitIntoBlocks(content, () => PART_BYTES)) {
@@ -78,6 +88,8 @@ export class S3Destination implements Destination {
         const body = { Body: block, ContentMD5: createHash("md5").update(block).digest("base64") };
         if (isLast && index === 0)
           return void (await s3.send(new PutObjectCommand({ ...object, ...body }), options));
+        // A failure here must not prevent the backup.
+        if (index === 0) await this.#abortAbandoned(s3).catch(() => undefined);
         upload ??= {
           ...object,
           UploadId: (await s3.send(new CreateMultipartUploadCommand(object), options)).UploadId,
@@ -87,12 +99,15 @@ export class S3Destination implements Destination {
           options,
         );
         parts.push({ ETag, PartNumber: index + 1 });
-        if (isLast)
-          await s3.send(
-            new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts: parts } }),
-            completionOptions,
-          );
+        bytes += block.length;
       }
+      const whole = { ...object, UploadId: upload?.UploadId, MultipartUpload: { Parts: parts } };
+      const completion = new CompleteMultipartUploadCommand(whole);
+      await s3.send(completion, completionOptions).catch(async (error: unknown) => {
+        // If a response is lost, the library repeats the request, and MinIO then no longer knows the finished upload.
+        const stored = await s3.send(new HeadObjectCommand(object), options).catch(() => undefined);
+        if (stored?.ContentLength !== bytes) throw error;
+      });
     } catch (error) {
       const abortSignal = AbortSignal.timeout(ABORT_TIMEOUT_MS);
       if (upload !== undefined)
@@ -104,13 +119,30 @@ export class S3Destination implements Destination {
   async *get(name: string): AsyncGenerator<Uint8Array> {
     const s3 = await this.#open();
     const options: AwsCallOptions = { ...this.#options, downloadBytesMax: OBJECT_BYTES_MAX };
-    const { Body } = await s3.send(new GetObjectCommand(this.#object(name)), options);
-    yield* Body as AsyncIterable<Uint8Array>;
+    let request: GetObjectCommand["input"] = this.#object(name);
+    for (let bytes = 0, breaks = 0; ; breaks++) {
+      const { Body, ETag, ContentRange } = await s3.send(new GetObjectCommand(request), options);
+      if (bytes > 0 && !ContentRange?.startsWith(`bytes ${bytes}-`))
+        throw new Error("the connection broke during the download, and the server cannot resume it");
+      try {
+        for await (const chunk of Body as AsyncIterable<Uint8Array>) {
+          bytes += chunk.length;
+          yield chunk;
+        }
+        return;
+      } catch (error) {
+        if (breaks === RESUMPTIONS_MAX || getErrorCode((error as Error).cause) !== "ECONNRESET") throw error;
+        request = { ...request, Range: `bytes=${bytes}-`, IfMatch: ETag };
+      }
+    }
   }
 
   async remove(name: string): Promise<void> {
     const s3 = await this.#open();
-    await s3.send(new DeleteObjectCommand(this.#object(name)), this.#options);
+    await s3.send(new DeleteObjectCommand(this.#object(name)), this.#options).catch((error: Error) => {
+      // Unlike Amazon, Google Cloud Storage reports a missing key, for example when the library repeats a request.
+      if (error.name !== "NoSuchKey") throw error;
+    });
   }
 
   async removeFolder(folder: string): Promise<void> {
@@ -118,12 +150,29 @@ export class S3Destination implements Destination {
     for await (const { name } of this.list(folder)) if (name.startsWith(folder)) await this.remove(name);
   }
 
+  /** A bucket keeps the parts of an unfinished upload for good, and bills them, although no listing of files shows them. */
+  async #abortAbandoned(s3: S3Client): Promise<void> {
+    const listing = new ListMultipartUploadsCommand({ Bucket: this.#bucket, Prefix: this.#folder });
+    const { Uploads = [] } = await s3.send(listing, this.#options);
+    // Use the server's clock, so that a wrong one here cannot abort another machine's upload.
+    const now = Date.now() + s3.config.systemClockOffset;
+    for (const { Key = "", UploadId, Initiated } of Uploads) {
+      const name = Key.slice(this.#folder.length);
+      if (Key.startsWith(this.#folder) && OWN_NAME.test(name) && now - Number(Initiated) > ABANDONED_MS)
+        await s3.send(new AbortMultipartUploadCommand({ ...this.#object(name), UploadId }), this.#options);
+    }
+  }
+
   #object(name: string): { Bucket: string; Key: string } {
     return { Bucket: this.#bucket, Key: this.#folder + name };
   }
 
   #open(): Promise<S3Client> {
-    this.#client ??= openS3Client();
+    this.#client ??= openS3Client().catch((error: unknown) => {
+      // Another program may have been rewriting an AWS file, so read it again next time.
+      this.#client = undefined;
+      throw error;
+    });
     return this.#client;
   }
 }
@@ -136,21 +185,33 @@ async function openS3Client(): Promise<S3Client> {
   const settings = await readAwsSettings(process.env);
   const { profile, endpoint } = settings;
   const requestHandler = new AwsHttpHandler(settings.ca);
+  let provider = findCredentials(settings, requestHandler);
+  // Without `memoized`, the library would add a cache of its own, which keeps credentials that the bucket has rejected.
+  const renewable = Object.assign((options?: object) => provider(options), { memoized: true });
   const client = new S3Client({
     profile,
     region: settings.region ?? (await findRegion(profile)),
     followRegionRedirects: true,
     ...(endpoint === undefined ? { ignoreConfiguredEndpointUrls: true } : { endpoint }),
     forcePathStyle: settings.isPathStyle,
-    credentials: settings.keys ?? findCredentials(settings, requestHandler),
+    credentials: settings.keys ?? renewable,
     // Servers other than Amazon's rarely support the newer checksums.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
     requestHandler,
   });
   client.middlewareStack.add(
-    (next) => (args) =>
-      next(args).catch((error: unknown) => Promise.reject(explainResponse(error, settings))),
+    (send) => (args) =>
+      send(args)
+        .catch((error: Partial<S3ServiceException>) => {
+          // The library never reads keys from a file again, and only renews other credentials by our clock. So look them
+          // up anew, and repeat this one request, which saves the parts that have been uploaded.
+          const isRejected = error.$metadata?.httpStatusCode === 403 || STALE_TOKEN.test(error.name ?? "");
+          if (!isRejected || settings.keys !== undefined) throw error;
+          provider = findCredentials(settings, requestHandler);
+          return send(args);
+        })
+        .catch((error: unknown) => Promise.reject(explainResponse(error, settings))),
     { step: "initialize" },
   );
   return client;
@@ -188,9 +249,10 @@ function findRegion(profile: string): Promise<string> {
 function findCredentials(
   { profile, files: [configFilepath, filepath] }: AwsSettings,
   requestHandler: AwsHttpHandler,
-): ReturnType<typeof defaultProvider> {
+): (options?: object) => ReturnType<ReturnType<typeof defaultProvider>> {
   // The library's SSO client does not inherit the handler of the S3 client.
-  const provider = defaultProvider({ profile, configFilepath, filepath, clientConfig: { requestHandler } });
+  const clientConfig = { requestHandler };
+  const provider = defaultProvider({ profile, configFilepath, filepath, ignoreCache: true, clientConfig });
   return (options) =>
     guardMetadataRequests(() => provider(options)).catch((cause: unknown) => {
       if (!getErrorMessage(cause).includes("from any providers")) throw cause;

@@ -87,6 +87,34 @@ test("an endless listing fails the backup and the commands, and the member keeps
   expect(listed).toMatchObject({ code: 1, output: expect.stringContaining(TOO_LONG) as string });
 });
 
+test("an agent that is stopped during a large backup aborts its upload", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
+  const stalled = Promise.withResolvers<void>();
+  const aborted: string[] = [];
+  const endpoint = await serve((request, response) => {
+    const query = new URL(request.url ?? "", "http://s3").searchParams;
+    if (query.has("partNumber")) return stalled.resolve();
+    if (request.method === "DELETE") aborted.push(...query.getAll("uploadId"));
+    request.resume().once("end", () => response.end("<Result><UploadId>u</UploadId></Result>"));
+  });
+  stubAwsVariables({ AWS_ENDPOINT_URL: endpoint });
+  const env = { QUORATE_BACKUP_TO: "s3://backups", QUORATE_BACKUP_INTERVAL: "2s" };
+  const { program, clientUrl } = await startMember(lab, withAgent(etcd, joinUrl), {
+    name: "a",
+    flags: [],
+    env,
+  });
+  await program.waitForOutput(/the backup failed/);
+  for (let key = 0; key < 14; key++) {
+    const body = JSON.stringify({ key: btoa(`${key}`), value: randomBytes(1_400_000).toString("base64") });
+    expect((await fetch(`${clientUrl}/v3/kv/put`, { method: "POST", body })).status).toBe(200);
+  }
+  await stalled.promise;
+  await program.stop();
+  expect(aborted).toEqual(["u"]);
+});
+
 test("quorate registry backup gives up on every kind of endless response", async (context) => {
   const [lab] = openLab(context, etcd35);
   const secret = randomBytes(32).toString("hex");

@@ -58,6 +58,7 @@ test("a large backup is stored in parts, and completed once with all of them", a
   const upload = { ...OBJECT, UploadId: "u" };
   const Parts = [1, 2].map((n) => ({ ETag: n, PartNumber: n }));
   expect(requests).toMatchObject([
+    ["ListMultipartUploads", { Bucket: "bucket", Prefix: "a/b/" }],
     ["CreateMultipartUpload", OBJECT],
     ["UploadPart", { ...upload, PartNumber: 1, Body: PART.length }],
     ["UploadPart", { ...upload, PartNumber: 2, Body: 1 }],
@@ -68,12 +69,13 @@ test("a large backup is stored in parts, and completed once with all of them", a
 test("an upload that a shutdown interrupts is aborted, and fails with the shutdown's reason", async () => {
   const { bucket, requests, stop } = await openBucket((operation) => {
     if (operation === "AbortMultipartUpload") throw new Error("access denied");
-    stop.abort(new Error("stopping"));
+    if (operation === "CreateMultipartUpload") stop.abort(new Error("stopping"));
     return { UploadId: "u" };
   });
   await expect(bucket.put("name", [PART, Buffer.of(1)])).rejects.toThrow("stopping");
   await expect(bucket.put("name", [Buffer.of(1)])).rejects.toThrow("stopping");
   expect(requests).toEqual([
+    ["ListMultipartUploads", { Bucket: "bucket", Prefix: "a/b/" }],
     ["CreateMultipartUpload", OBJECT],
     ["AbortMultipartUpload", { ...OBJECT, UploadId: "u" }],
   ]);
