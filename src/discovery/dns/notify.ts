@@ -2,6 +2,9 @@
  * Notifies secondaries of zone changes (RFC 1996), so that they need not wait for their refresh interval. Changes in
  * quick succession share one NOTIFY. An unanswered NOTIFY is retried with exponential backoff.
  *
+ * A secondary only accepts a NOTIFY from the address that it knows us by, and we cannot tell which of ours that is. So
+ * after a refusal or a timeout we try the next one, and stay with the one that works.
+ *
  * dns2 reads the responses. We use our own socket, because dns2's client can set neither the opcode nor the
  * source address.
  */
@@ -47,6 +50,10 @@ interface ZoneState {
   sentAt: number;
   /** The number of unanswered attempts for the latest change. */
   attempts: number;
+  /** The index of the socket to send from. */
+  source: number;
+  /** The number of our addresses that the secondary has refused in a row. */
+  refusals: number;
   /** The timer for the next NOTIFY. Undefined once the secondary has acknowledged the latest change. */
   timer: NodeJS.Timeout | undefined;
 }
@@ -58,7 +65,7 @@ export class Notifier {
   readonly #times: NotifyTimes;
   readonly #name: string;
   readonly #zones = new Map<string, ZoneState>();
-  readonly #socket: Socket;
+  readonly #sockets: readonly Socket[];
   #hasWarned = false;
   #lastRcode = 0;
 
@@ -68,10 +75,12 @@ export class Notifier {
     this.#options = options;
     this.#times = options.times ?? NOTIFY_TIMES;
     this.#name = joinHostPort(target.host, target.port);
-    this.#socket = createSocket(isIPv6(target.host) ? "udp6" : "udp4");
-    this.#socket.on("error", (error) => logger.warn({ secondary: this.#name, error }, "cannot send NOTIFY"));
-    this.#socket.on("message", (answer) => this.#handleAnswer(answer));
-    this.#socket.bind(0, chooseSourceAddress(target.host, options.sources));
+    this.#sockets = listSourceAddresses(target.host, options.sources).map((address, source) =>
+      createSocket(isIPv6(target.host) ? "udp6" : "udp4")
+        .on("error", (error) => logger.warn({ secondary: this.#name, error }, "cannot send NOTIFY"))
+        .on("message", (answer) => this.#handleAnswer(answer, source))
+        .bind(0, address),
+    );
   }
 
   notifyZones(zones: readonly string[]): void {
@@ -83,6 +92,8 @@ export class Notifier {
       id: 0,
       sentAt: Number.NEGATIVE_INFINITY,
       attempts: 0,
+      source: 0,
+      refusals: 0,
       timer: undefined,
     };
     this.#zones.set(zone, state);
@@ -101,10 +112,15 @@ export class Notifier {
 
   #send(zone: string, state: ZoneState): void {
     if (state.attempts === 0) state.id = randomInt(0x1_0000);
+    else state.source = (state.source + 1) % this.#sockets.length;
     state.attempts++;
     state.sentAt = performance.now();
     // No callback is needed, because a failed send is retried like a lost datagram.
-    this.#socket.send(this.#options.write(zone, state.id), this.#target.port, this.#target.host);
+    this.#sockets[state.source]?.send(
+      this.#options.write(zone, state.id),
+      this.#target.port,
+      this.#target.host,
+    );
     const { retryMs, retryMaxMs } = this.#times;
     this.#schedule(zone, state, computeBackoffMs(state.attempts, { minMs: retryMs, maxMs: retryMaxMs }));
     if (state.attempts === WARN_AFTER_ATTEMPTS && !this.#hasWarned) {
@@ -115,7 +131,7 @@ export class Notifier {
     }
   }
 
-  #handleAnswer(answer: Buffer): void {
+  #handleAnswer(answer: Buffer, source: number): void {
     if (answer.length < Packet.HEADER_SIZE) return;
     const { id, qr, opcode, rcode } = Packet.Header.parse(answer);
     if (qr === 0 || opcode !== OPCODE.NOTIFY) return;
@@ -125,6 +141,13 @@ export class Notifier {
       state.timer = undefined;
       state.attempts = 0;
       this.#hasWarned = false;
+      if (rcode !== 0 && ++state.refusals < this.#sockets.length) {
+        state.source = (source + 1) % this.#sockets.length;
+        this.#send(zone, state);
+        continue;
+      }
+      state.source = source;
+      state.refusals = 0;
       if (rcode !== 0 && rcode !== this.#lastRcode) {
         const cure = "check that the secondary has the zone, with this server as its primary";
         this.#options.logger.warn({ secondary: this.#name, zone, rcode, cure }, "a secondary refused NOTIFY");
@@ -136,19 +159,20 @@ export class Notifier {
   close(): void {
     for (const state of this.#zones.values()) clearTimeout(state.timer);
     this.#zones.clear();
-    this.#socket.close();
+    for (const socket of this.#sockets) socket.close();
   }
 }
 
-/** Returns the listen address to send from, or undefined to let the kernel choose. */
-export function chooseSourceAddress(target: string, sources: readonly string[]): string | undefined {
-  return sources.find(
+/** Returns the listen addresses to send from. If none fits, it returns one undefined, which lets the kernel choose. */
+export function listSourceAddresses(target: string, sources: readonly string[]): (string | undefined)[] {
+  const fitting = sources.filter(
     (source) =>
       isIPv6(source) === isIPv6(target) &&
       isLoopbackAddress(source) === isLoopbackAddress(target) &&
       source !== "0.0.0.0" &&
       source !== "::",
   );
+  return fitting.length > 0 ? fitting : [undefined];
 }
 
 /** Encodes a NOTIFY. It includes the SOA record, which saves an up-to-date secondary a query (RFC 1996 §3.7). */

@@ -3,8 +3,8 @@ import { createSocket, type RemoteInfo } from "node:dgram";
 import { once } from "node:events";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
-  chooseSourceAddress,
   encodeNotify,
+  listSourceAddresses,
   NOTIFY_TIMES,
   Notifier,
   type NotifyTimes,
@@ -76,14 +76,14 @@ interface Fixture {
   serial: number;
 }
 
-async function setUp(times: Partial<NotifyTimes> = {}): Promise<Fixture> {
+async function setUp(times: Partial<NotifyTimes> = {}, sources = ["127.0.0.1"]): Promise<Fixture> {
   const secondary = await Secondary.start();
   const log: Record<string, unknown>[] = [];
   const state: { serial: number } = { serial: 1 };
   const notifier = new Notifier(
     { host: "127.0.0.1", port: secondary.socket.address().port },
     {
-      sources: ["127.0.0.1"],
+      sources,
       write: (zone, id) => encodeNotify(zone, buildSoa(zone, state.serial), id),
       logger: createLogger("info", (line) => log.push(JSON.parse(line) as Record<string, unknown>)),
       times: { ...NOTIFY_TIMES, ...times },
@@ -227,14 +227,51 @@ test("no NOTIFY is sent after close", async () => {
   expect(secondary.notified).toHaveLength(before);
 });
 
-describe("the source address of a NOTIFY", () => {
+// The tests tell two sources apart by their ports, because 127.0.0.1 may be the only loopback address.
+const TWO_SOURCES = ["127.0.0.1", "127.0.0.1"];
+
+test.each(["refused", "unanswered"])(
+  "a NOTIFY that is %s is sent from our next address, which later changes use too",
+  async (fate) => {
+    stopClock("setTimeout", "clearTimeout");
+    const { secondary, notifier, log } = await setUp(
+      { intervalMs: 0, retryMs: 50, retryMaxMs: 50 },
+      TWO_SOURCES,
+    );
+    notifier.notifyZones(["example.com"]);
+    const first = await secondary.next();
+    if (fate === "refused") secondary.answer(first, 5);
+    else vi.advanceTimersByTime(50);
+    const second = await secondary.next();
+    expect(second.from.port).not.toBe(first.from.port);
+    secondary.answer(second);
+    await secondary.flush();
+    notifier.notifyZones(["example.com"]);
+    expect((await secondary.next()).from.port).toBe(second.from.port);
+    expect(log).toEqual([]);
+  },
+);
+
+test("a NOTIFY that is refused from all our addresses is logged, and not sent again", async () => {
+  stopClock("setTimeout", "clearTimeout");
+  const { secondary, notifier, log } = await setUp({ retryMs: 200 }, TWO_SOURCES);
+  notifier.notifyZones(["example.com"]);
+  for (const _ of TWO_SOURCES) secondary.answer(await secondary.next(), 5);
+  await secondary.flush();
+  vi.advanceTimersByTime(500);
+  await secondary.flush();
+  expect(secondary.notified).toHaveLength(2);
+  expect(log).toMatchObject([{ msg: "a secondary refused NOTIFY", rcode: 5 }]);
+});
+
+describe("the source addresses of a NOTIFY", () => {
   test.each([
-    ["192.0.2.1", ["127.0.0.1", "198.51.100.1"], "198.51.100.1"],
-    ["127.0.0.5", ["198.51.100.1", "127.0.0.9"], "127.0.0.9"],
-    ["2001:db8::1", ["198.51.100.1", "2001:db8::53"], "2001:db8::53"],
-    ["192.0.2.1", ["0.0.0.0", "::"], undefined],
-    ["192.0.2.1", ["127.0.0.1"], undefined],
-  ])("to %s, when listening on %j, is %s", (target, sources, source) => {
-    expect(chooseSourceAddress(target, sources)).toBe(source);
+    ["192.0.2.1", ["127.0.0.1", "198.51.100.1", "10.0.0.5"], ["198.51.100.1", "10.0.0.5"]],
+    ["127.0.0.5", ["198.51.100.1", "127.0.0.9"], ["127.0.0.9"]],
+    ["2001:db8::1", ["198.51.100.1", "2001:db8::53"], ["2001:db8::53"]],
+    ["192.0.2.1", ["0.0.0.0", "::"], [undefined]],
+    ["192.0.2.1", ["127.0.0.1"], [undefined]],
+  ])("to %s, when listening on %j, are %j", (target, sources, expected) => {
+    expect(listSourceAddresses(target, sources)).toEqual(expected);
   });
 });
