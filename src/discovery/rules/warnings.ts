@@ -46,6 +46,7 @@ function findWarnings(rules: Rules, cluster: TokenCluster): readonly string[] {
     ...findSchemeWarnings(cluster, voters),
     ...findAddressWarnings(voters),
     ...findHostWarnings(rules, cluster, voters),
+    ...(cluster.kind === "dns" ? findShortHostWarnings(voters) : []),
     ...findDiscoveryUrlWarnings(voters),
   ];
 }
@@ -201,6 +202,15 @@ function findHostWarnings(rules: Rules, cluster: TokenCluster, voters: readonly 
   if (example === undefined) return [];
   return [
     `${describeAdvertisers(suspects)} host names in this service's own zones, such as ${example.host}, for which this token publishes no address: use IP addresses, unless those names resolve elsewhere`,
+  ];
+}
+
+/** An SRV target is an absolute name, so etcd looks up `infra1.`, which neither the search list nor /etc/hosts completes. */
+function findShortHostWarnings(voters: readonly Voter[]): string[] {
+  const short = voters.filter(({ urls }) => urls.some(({ host }) => !/[.:]/.test(host)));
+  if (short.length === 0) return [];
+  return [
+    `${describeAdvertisers(short)} host names without a domain, which etcd --discovery-srv usually cannot resolve: use IP addresses or full names`,
   ];
 }
 

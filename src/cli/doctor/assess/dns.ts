@@ -36,6 +36,8 @@ export interface DnsFacts {
   readonly zone: ObservedZone | undefined;
   /** The addresses of the SRV targets and the member's own hosts. A host that does not resolve has an empty list. */
   readonly addresses: ReadonlyMap<string, readonly string[]>;
+  /** The SRV targets without a dot that do not resolve as absolute names, which is how etcd looks them up. */
+  readonly shortTargets?: readonly string[];
   /** The strings of the domain's TXT records. A discovery service publishes some for every token. */
   readonly texts?: readonly string[];
   /** The URLs that the client SRV records stand for. */
@@ -178,7 +180,7 @@ function assessMixture(facts: DnsFacts): readonly Finding[] {
 
 function* assessTargets(
   records: readonly SrvRecord[],
-  { addresses, reader, domain }: DnsFacts,
+  { addresses, reader, domain, shortTargets }: DnsFacts,
 ): Generator<Finding> {
   for (const { target } of records) {
     // Go's resolver rejects the whole answer if one target is an IP address. quorate accepts such targets.
@@ -187,6 +189,12 @@ function* assessTargets(
         "target_is_address",
         `the SRV target ${target} is an IP address, with which etcd --discovery-srv exits ("DNS response contained records which contain invalid names")`,
         `point the record at a host name, and publish ${target} in that name's A or AAAA record`,
+      );
+    else if (shortTargets?.includes(target))
+      yield (reader === "quorate" && addresses.get(target)?.length !== 0 ? warning : error)(
+        "target_without_address",
+        `the SRV target ${target} has no domain, and etcd --discovery-srv looks it up as "${target}.", which does not resolve`,
+        "point the record at a full host name; in a DNS token, give the member an IP address or a full name with `quorate token set-member`",
       );
     else if (addresses.get(target)?.length === 0)
       yield error(

@@ -36,11 +36,14 @@ export async function queryDns(
   const isToken = texts.flat().some((text) => text.startsWith("sealed="));
   const hosts = [...new Set([...targets, ...ownHosts])];
   const addresses = await Promise.all(hosts.map(async (host) => [host, await resolveHost(host)] as const));
+  const short = targets.filter((target) => !target.includes("."));
+  const absolute = await Promise.all(short.map((target) => resolveHost(`${target}.`)));
   return {
     ...question,
     answers: { https, http },
     zone,
     addresses: new Map(addresses),
+    shortTargets: short.filter((_, at) => absolute[at]?.length === 0),
     texts: texts.flat(),
     isToken,
     // In other zones, a record for any other host may well lead to a load balancer.

@@ -106,6 +106,17 @@ test.for([
   },
 );
 
+test.each([
+  ["infra1", true],
+  ["localhost", true],
+  ["infra1.example.org", false],
+  ["10.0.0.1", false],
+  ["[fd00::1]", false],
+])("whether a DNS token warns that the SRV target for %s has no domain is %s", async (host, isWarned) => {
+  const { readStatus } = await open(`member=a=http://${host}:2380`);
+  expect((await readStatus()).warnings.join().includes("without a domain")).toBe(isWarned);
+});
+
 test("the status warns of a member whose host name the service itself denies", async () => {
   const { readStatus } = await open("member=a=http://db1.example.com:2380");
   expect((await readStatus()).warnings).toContainEqual(

@@ -68,6 +68,25 @@ test("an SRV target that is an IP address is an error, unless quorate reads the 
   ]);
 });
 
+test("an SRV target that only resolves as a short name is an error, unless quorate reads the records", () => {
+  const http: SrvAnswer = { type: "records", records: [{ target: "infra1", port: 2380 }] };
+  const addresses = new Map([["infra1", ["10.0.0.1"]]]);
+  const facts = {
+    ...FACTS,
+    answers: { http, https: NONE },
+    zone: zoneWith(["http://infra1:2380"]),
+    addresses,
+  };
+  expect(codes(facts)).toEqual([]);
+  const short = { ...facts, shortTargets: ["infra1"] };
+  expect(assessDns(short, undefined).findings).toMatchObject([
+    { code: "target_without_address", severity: "error" },
+  ]);
+  expect(assessDns({ ...short, reader: "quorate" }, undefined).findings).toMatchObject([
+    { severity: "warning" },
+  ]);
+});
+
 test("with --name-server, doctor ignores the delegation, and warns that etcd itself will not ask that server", () => {
   const direct = { nameServer: "127.0.0.1:8053", zone: undefined };
   expect(codes(direct)).toEqual([]);
