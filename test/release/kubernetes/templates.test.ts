@@ -116,6 +116,24 @@ test("the labels by which Prometheus selects its objects win over the common lab
     expect(find(manifests, title)?.metadata.labels).toMatchObject({ release: "prometheus", team: "shop" });
 });
 
+test.for([{ mode: "discovery" }, CLUSTER_VALUES])(
+  "every metric in the alerts of mode $mode is limited to the release",
+  async (values, context) => {
+    const manifests = await render(context, { ...values, podMonitor: { enabled: true } });
+    const { groups } = find(manifests, "PrometheusRule shop")?.spec as {
+      groups: { rules: { expr: string }[] }[];
+    };
+    const expressions = groups.flatMap(({ rules }) => rules.map(({ expr }) => expr)).join("\n");
+    const own = /\w+\{namespace="default",service="shop",[^}]*\}/g;
+    expect(expressions).toMatch(own);
+    // Once the lists of labels are gone, any other word with an underscore is a function or a metric.
+    const rest = expressions
+      .replaceAll(own, "")
+      .replaceAll(/\b(?:by|without|on|ignoring|group_left) ?\([^)]*\)|"[^"]*"/g, "");
+    expect(rest.match(/\b(?:up|(?!group_left)\w+_\w+)\b(?! ?\()/g)).toBeNull();
+  },
+);
+
 test("the guide's values for the internet keep the zone and the URL, and give Prometheus the admin key", async (context) => {
   const guide = readFileSync(join(DEPLOY, "../docs/host/containers.md"), "utf8");
   const values = parse(/^# public\.yaml\n([^`]+)/m.exec(guide)?.[1] ?? "") as { podMonitor: object };

@@ -23,7 +23,7 @@ spec:
 {{- if .Values.podMonitor.alerts }}
 {{- $groups := $isCluster | ternary (list "etcd" "quorate-agent") (list "quorate" "quorate-store") }}
 {{- /* Limit each metric in a rule to this release, because one Prometheus may watch several, and Kubernetes' own etcd. */}}
-{{- $metric := `\b(up|(?:etcd|os|quorate)_\w+)\b(?:\{([^}]*)\})?` }}
+{{- $metric := `\b(up|(?:endpoint|etcd|os|quorate)_\w+)\b(?:\{([^}]*)\})?` }}
 {{- $ownMetric := printf `${1}{namespace=%q,service=%q,${2}}` .Release.Namespace $name }}
 {{- $labels := dict "namespace" .Release.Namespace "service" $name }}
 ---
