@@ -133,6 +133,38 @@ function readPublicCommand(file: string, placeholders: Readonly<Record<string, s
     .split(/ +/);
 }
 
+test.for([{ name: "nginx", file: "nginx/quorate.conf", start: startNginx }, ...BALANCERS])(
+  "$file leaves the machine's other sites alone",
+  async ({ name, file, start }, context) => {
+    const [lab, program] = openLab(context, requireNamespaces(findProgram(name)));
+    const place = await openNamespace(lab, {
+      nameserver: "127.0.0.1",
+      hosts: ["127.0.0.1 shop.example.com"],
+    });
+    const authority = await makeAuthority(lab);
+    const shop = await authority.issue("shop", ["DNS:shop.example.com"]);
+    const site =
+      name === "nginx"
+        ? {
+            config: `server { listen 443 ssl; server_name shop.example.com; ssl_certificate ${shop.cert};
+  ssl_certificate_key ${shop.key}; return 200 "shop"; }`,
+            url: "https://shop.example.com/metrics",
+            page: "shop",
+          }
+        : {
+            // HAProxy's page of statistics shows the limit for the whole process.
+            config: `global\n maxconn 321\ndefaults\n mode http\n timeout client 1m\nfrontend shop\n bind :80\n stats uri /metrics\n`,
+            url: "http://shop.example.com/metrics",
+            page: "maxconn = </b> 321;",
+          };
+    const certificate = await authority.issue("discovery", ["DNS:discovery.example.com"]);
+    await start(lab, program, file, certificate, place, site.config);
+    const read = (): Promise<string> =>
+      lab.ok("curl", ["-fsS", "--cacert", authority.ca, site.url], { place });
+    expect(await eventually("the other site answers", read)).toContain(site.page);
+  },
+);
+
 test.for([
   { name: "nginx", file: "nginx/quorate.conf", start: startNginx, hosts: ["127.0.0.1"] },
   ...BALANCERS.map((balancer) => ({ ...balancer, hosts: FRONT_ENDS })),

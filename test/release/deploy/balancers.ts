@@ -7,16 +7,19 @@ import { copyDeployFile } from "./files.ts";
 
 export const FRONT_ENDS: readonly string[] = ["10.0.2.10", "10.0.2.11", "10.0.2.12"];
 
+/** @param existing The configuration that the machine already has. */
 export async function startHaproxy(
   lab: Lab,
   haproxy: string,
   file: string,
   { cert, key }: Certificate,
   place: Place,
+  existing = "",
 ): Promise<void> {
   const pem = join(lab.dir, "haproxy.pem");
   writeFileSync(pem, readFileSync(cert, "utf8") + readFileSync(key, "utf8"));
   const config = copyDeployFile(lab, file, { "/etc/haproxy/discovery.pem": pem });
+  writeFileSync(config, existing + readFileSync(config, "utf8"));
   // With -dW, a warning is an error.
   await lab.ok(haproxy, ["-c", "-dW", "-f", config], { place });
   lab.start("haproxy", haproxy, ["-db", "-f", config], { place });
@@ -28,6 +31,7 @@ export async function startNginx(
   file: string,
   { cert, key }: Certificate,
   place: Place,
+  existing = "",
 ): Promise<void> {
   const site = copyDeployFile(lab, file, {
     "/etc/ssl/quorate/discovery.pem": cert,
@@ -40,7 +44,7 @@ export async function startNginx(
   writeFileSync(
     config,
     `daemon off; master_process off; pid ${lab.dir}/nginx.pid; error_log stderr notice; events { worker_connections 4096; }
-http { access_log off; ${temporary} include ${site}; }\n`,
+http { access_log off; ${temporary} include ${site}; ${existing} }\n`,
   );
   const flags = ["-p", lab.dir, "-e", "stderr", "-c", config];
   await lab.ok(nginx, [...flags, "-t"], { place });
