@@ -49,6 +49,22 @@ async function register(service: Quorate, discovery: string, i: number): Promise
 describe.each([knot, bind])("$program as a secondary", (kind) => {
   const needed: Found<readonly [string, string]> = requireBoth(findProgram(kind.program), dig);
 
+  test("follows a change although it only knows the service's second address", async (context) => {
+    const [lab, [binary, digBinary]] = openLab(context, needed);
+    const port = await getFreePort();
+    const dnsPort = await getFreePort();
+    const primary = `127.0.0.3:${dnsPort}`;
+    const service = await Quorate.start(lab, {
+      dns: `127.0.0.2:${dnsPort},${primary}`,
+      flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-name-server-address=127.0.0.3", "--follow=off"],
+    });
+    await kind.start(lab, binary, port, primary).waitForOutput(kind.serves(TOKENS, "\\d+"));
+    const domain = await service.fetchDomain(await service.newToken("member=a=http://10.0.1.10:2380"));
+    await expect
+      .poll(() => queryDns(lab, digBinary, `127.0.0.1:${port}`, `a.${domain}`), { timeout: 20_000 })
+      .toEqual(["10.0.1.10"]);
+  });
+
   test("transfers both zones, and follows registrations and edits, also after a restart of the primary", async (context) => {
     const [lab, [binary, digBinary]] = openLab(context, needed);
     const port = await getFreePort();
