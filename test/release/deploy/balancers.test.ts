@@ -149,19 +149,19 @@ test.for([{ name: "nginx", file: "nginx/quorate.conf", start: startNginx }, ...B
             config: `server { listen 443 ssl; server_name shop.example.com; ssl_certificate ${shop.cert};
   ssl_certificate_key ${shop.key}; return 200 "shop"; }`,
             url: "https://shop.example.com/metrics",
-            page: "shop",
+            page: /^shop$/,
           }
         : {
-            // HAProxy's page of statistics shows the limit for the whole process.
-            config: `global\n maxconn 321\ndefaults\n mode http\n timeout client 1m\nfrontend shop\n bind :80\n stats uri /metrics\n`,
+            // HAProxy's page of statistics shows the limit for the whole process, which ours must not become.
+            config: `defaults\n mode http\n timeout client 1m\nfrontend shop\n bind :80\n stats uri /metrics\n`,
             url: "http://shop.example.com/metrics",
-            page: "maxconn = </b> 321;",
+            page: /maxconn = <\/b> (?!5000;)\d+;/,
           };
     const certificate = await authority.issue("discovery", ["DNS:discovery.example.com"]);
     await start(lab, program, file, certificate, place, site.config);
     const read = (): Promise<string> =>
       lab.ok("curl", ["-fsS", "--cacert", authority.ca, site.url], { place });
-    expect(await eventually("the other site answers", read)).toContain(site.page);
+    expect(await eventually("the other site answers", read)).toMatch(site.page);
   },
 );
 

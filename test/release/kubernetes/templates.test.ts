@@ -120,7 +120,7 @@ test.for([{ mode: "discovery" }, CLUSTER_VALUES])(
   "every metric in the alerts of mode $mode is limited to the release",
   async (values, context) => {
     const manifests = await render(context, { ...values, podMonitor: { enabled: true } });
-    const { groups } = find(manifests, "PrometheusRule shop")?.spec as {
+    const { groups } = (find(manifests, "PrometheusRule shop")?.spec ?? {}) as {
       groups: { rules: { expr: string }[] }[];
     };
     const expressions = groups.flatMap(({ rules }) => rules.map(({ expr }) => expr)).join("\n");
