@@ -139,12 +139,9 @@ test.concurrent.for(STORES)("the store can be %s with mutual TLS and auth", asyn
   expect(await isHeld()).toBe(false);
 });
 
-// Some patch releases of each version deny the status to this user.
-test.concurrent.for([
-  ["etcd 3.5", etcd35],
-  ["a patched etcd 3.5", etcd35Patched],
-] as const)("a user without the root role can measure %s", async ([, found], context) => {
-  const [lab, etcd] = openLab(context, found);
+// etcd 3.5.28 to 31 deny the status to this user. Without ETCD_35_PATCHED, the test uses the ordinary etcd 3.5.
+test("a user without the root role can measure the store", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35Patched);
   const keyspace = await (await startSecured(lab, etcd)).connect();
   lab.onClose(() => keyspace.close());
   const space = await keyspace.space?.(WAIT_TIMEOUT_MS);

@@ -26,6 +26,7 @@ const OUTAGE_LINES = [
   "the registry's etcd cluster is unreachable",
   "the registry's etcd cluster is reachable again",
 ];
+const NO_CLOCK_LINE = "cannot read the time of the last run, so the clock is not checked";
 
 /** Returns a test body that runs in simulated time. */
 function inSimulatedTime(
@@ -193,7 +194,7 @@ describe("when the etcd store fails,", () => {
       const token = await create(a);
       const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
       expect(await join(late, token, 1)).toMatchObject({ created: true });
-      expect(late.logged).toEqual(OUTAGE_LINES);
+      expect(late.logged).toEqual([OUTAGE_LINES[0], NO_CLOCK_LINE, OUTAGE_LINES[1]]);
     }),
   );
 
@@ -315,7 +316,7 @@ describe("when the etcd store fails,", () => {
       site.etcd.write({ type: "put", key: LAYOUT.meta, value: "foreign" });
       const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
       await site.time.sleep(10_000);
-      expect(late.logged).toEqual([OUTAGE_LINES[0], OUTAGE_LINES[0]]);
+      expect(late.logged).toEqual([OUTAGE_LINES[0], NO_CLOCK_LINE, OUTAGE_LINES[0]]);
     }),
   );
 });
