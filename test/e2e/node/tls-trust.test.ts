@@ -43,21 +43,13 @@ async function makeVariants(lab: Lab): Promise<Record<string, Variant>> {
     const at = join(lab.dir, String(++count));
     const issued = { cert: `${at}.pem`, key: `${at}.key` };
     writeFileSync(`${at}.cnf`, `[req]\ndistinguished_name=dn\n[dn]\n[ext]\n${extensions.join("\n")}\n`);
-    await lab.ok("openssl", [
-      ...[
-        "req",
-        "-x509",
-        "-nodes",
-        "-subj",
-        `/CN=${subject || count}`,
-        "-config",
-        `${at}.cnf`,
-        "-extensions",
-        "ext",
-      ],
-      ...["-newkey", keyType, ...(keyType === "ec" ? ["-pkeyopt", "ec_paramgen_curve:P-256"] : [])],
-      ...["-out", issued.cert, "-keyout", issued.key, ...(by ? ["-CA", by.cert, "-CAkey", by.key] : [])],
-    ]);
+    const request = `req -x509 -nodes -subj /CN=${subject || count} -extensions ext -newkey ${keyType}`.split(
+      " ",
+    );
+    const curve = keyType === "ec" ? ["-pkeyopt", "ec_paramgen_curve:P-256"] : [];
+    const files = ["-config", `${at}.cnf`, "-out", issued.cert, "-keyout", issued.key];
+    const issuer = by ? ["-CA", by.cert, "-CAkey", by.key] : [];
+    await lab.ok("openssl", [...request, ...curve, ...files, ...issuer]);
     return issued;
   }
   const [root, stranger] = [await issue(undefined, CA, "root"), await issue(undefined, CA)];
