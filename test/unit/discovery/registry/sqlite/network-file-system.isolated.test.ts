@@ -12,7 +12,11 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 vi.mock("node:fs", async (load) => {
   const real = await load<typeof fs>();
-  return { ...real, chmodSync: vi.fn(real.chmodSync), statfsSync: vi.fn(real.statfsSync) };
+  return {
+    ...real,
+    chmodSync: vi.fn<typeof fs.chmodSync>(real.chmodSync),
+    statfsSync: vi.fn<typeof fs.statfsSync>(real.statfsSync),
+  };
 });
 
 const createPath = (): string => join(createTemporaryFolder(), "registry.db");
