@@ -122,7 +122,11 @@ async function openAccount({
   const terms = await client.getTermsOfServiceUrl();
   if (typeof terms === "string") onTerms(terms);
   // Some CAs accept a binding only once. If this lookup finds the account, the library does not send the binding again.
-  if (binding !== undefined) await client.createAccount({ onlyReturnExisting: true }).catch(() => undefined);
+  const existing = await client.createAccount({ onlyReturnExisting: true }).catch((error: unknown) => {
+    if (!last.isRejection) throw error;
+  });
+  // The library would now update the account, and some CAs reject an update without a contact.
+  if (existing !== undefined && contact === undefined) return client;
   try {
     await client.createAccount({
       termsOfServiceAgreed: true,

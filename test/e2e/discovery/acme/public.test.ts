@@ -37,7 +37,6 @@ async function prepare(lab: Lab, caHost = "localhost") {
   const root = join(lab.dir, "root.pem");
   const flags = [
     "--public=localhost",
-    "--contact=ops@example.com",
     `--acme-directory=https://${caHost}:${acme}/dir`,
     `--public-url=${url}`,
     `--listen-http=https://127.0.0.1:${secure},http://0.0.0.0:${plain},http://127.0.0.1:${local}`,
@@ -54,8 +53,10 @@ async function prepare(lab: Lab, caHost = "localhost") {
     metrics: () => curl(`http://127.0.0.1:${local}/metrics`),
     serial: async () =>
       /Serial Number:(\w+)/.exec(await curl("-k", "-o/dev/null", "-w%{certs}", `${url}/health`))?.[1],
-    serve: (env: Record<string, string> = { SSL_CERT_FILE: authority.ca }) =>
-      lab.start("service", QUORATE, ["serve", ...flags], { env }),
+    serve: (
+      env: Record<string, string> = { SSL_CERT_FILE: authority.ca },
+      more = ["--contact=ops@example.com"],
+    ) => lab.start("service", QUORATE, ["serve", ...flags, ...more], { env }),
     async startPebble(settings: object = {}) {
       const config = {
         listenAddress: `127.0.0.1:${acme}`,
@@ -155,7 +156,11 @@ test.concurrent("a certificate that could not be stored is fetched again after a
   expect(statSync(`${stem}.order.json`).mode & 0o777).toBe(0o600);
   rmdirSync(`${stem}.pem`);
   rmSync(`${stem}.retry.json`);
-  await site.serve().waitForOutput(OBTAINED);
+  // Without --contact, there is nothing to update in the account, and pebble rejects an empty update.
+  const [line] = await site
+    .serve(undefined, [])
+    .waitForOutput(/\{.*(obtained|cannot obtain) a certificate.*\}/);
+  expect(line).toMatch(OBTAINED);
   expect(await site.curl("--cacert", site.root, `${site.url}/health`)).toBe("OK");
   expect(ca.output.match(/Issued certificate serial/g)).toHaveLength(1);
 });
