@@ -97,9 +97,12 @@ test("new connections return to the preferred member once it is healthy, and est
     ).body;
   expect(await read({ pool })).toBe("first");
   status = 503;
-  await expect.poll(() => read({ pool })).toBe("second");
+  // Until then, the other member can only have won a race for one request, which does not bind the connection.
+  await expect.poll(() => lines.join("")).toContain("not forwarding to an unhealthy member");
+  expect(await read({ pool })).toBe("second");
+  const logged = lines.length;
   status = 200;
-  await expect.poll(() => lines.join("")).toContain("new connections to its preferred member");
+  await expect.poll(() => lines.slice(logged).join("")).toContain("new connections to its preferred member");
   expect([await read(), await read({ pool })]).toEqual(["first", "second"]);
 });
 
