@@ -1,4 +1,5 @@
 /** Keeps the service's certificate valid: stores it, renews it, and backs off after failures. */
+
 import { createPrivateKey, generateKeyPairSync, hash } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -7,6 +8,7 @@ import type { SecureContextOptions } from "node:tls";
 import { Registry as MetricRegistry } from "@prometheus-io/client";
 import type { Logger } from "pino";
 import * as v from "valibot";
+import { must } from "#lib/assert.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { Metrics } from "#lib/metrics.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
@@ -36,7 +38,13 @@ interface IssuedCertificate extends Validity {
 }
 
 /** An unfinished order. `renews` is the certificate that was in use when it was placed, or empty. */
-const STORED_ORDER = v.object({ url: v.string(), key: v.string(), renews: v.string(), placedMs: v.number() });
+const STORED_ORDER = v.object({
+  url: v.string(),
+  key: v.string(),
+  renews: v.string(),
+  placedMs: v.number(),
+  challenges: v.optional(v.record(v.string(), v.string())),
+});
 type StoredOrder = v.InferOutput<typeof STORED_ORDER>;
 
 interface RetryState {
@@ -60,8 +68,6 @@ const ERROR_CHARS_MAX = 1000;
 export class ManagedCertificate implements ServerTls {
   readonly clientCertAuth = false;
   readonly metrics = new MetricRegistry();
-  /** The responses to the pending HTTP-01 challenges, by token. */
-  readonly challenges = new Map<string, string>();
   readonly #options: AcmeOptions;
   readonly #logger: Logger;
   readonly #files: Readonly<Record<"account" | "certificate" | "retry" | "order", string>>;
@@ -114,6 +120,11 @@ export class ManagedCertificate implements ServerTls {
       "Consecutive failed attempts to obtain a certificate",
       () => this.#retry.failures,
     );
+  }
+
+  /** The responses to the pending HTTP-01 challenges, by token. They are stored, because the CA may ask during a restart. */
+  get challenges(): ReadonlyMap<string, string> {
+    return new Map(Object.entries(this.#order?.challenges ?? {}));
   }
 
   get isIssued(): boolean {
@@ -236,8 +247,6 @@ export class ManagedCertificate implements ServerTls {
       if (Date.now() - (this.#order?.placedMs ?? Infinity) > computeOrderInterval(this.#issued))
         this.#order = undefined;
     }
-    // The CA may still be validating an unfinished order.
-    if (this.#order === undefined) this.challenges.clear();
     try {
       this.#store(this.#retry);
       if (this.#order === undefined) rmSync(this.#files.order, { force: true });
@@ -257,16 +266,16 @@ export class ManagedCertificate implements ServerTls {
       accountKey: String(readPkiFile("key", this.#files.account)),
       key,
       url: this.#order?.url,
-      onOrder: (url) => {
-        const order = { url, key, renews: this.#issued?.leaf ?? "", placedMs: Date.now() };
-        writePrivateFile(this.#files.order, JSON.stringify(order));
-        this.#order = order;
+      onOrder: (url) =>
+        this.#storeOrder({ url, key, renews: this.#issued?.leaf ?? "", placedMs: Date.now() }),
+      onChallenge: (token, response) => {
+        const order = must(this.#order, () => "a challenge came before its order");
+        this.#storeOrder({ ...order, challenges: { ...order.challenges, [token]: response } });
       },
-      challenges: this.challenges,
       onTerms: (terms) =>
         this.#logger.info(
           { host, "acme-directory": directory, terms: truncate(toPrintable(terms), ERROR_CHARS_MAX) },
-          "ordering a certificate, which accepts the CA's terms",
+          `${this.#order ? "resuming the order of" : "ordering"} a certificate, which accepts the CA's terms`,
         ),
       ...events,
       signal,
@@ -282,6 +291,11 @@ export class ManagedCertificate implements ServerTls {
     if (isEarly) this.#logger.warn("the new certificate is not yet valid; check this machine's clock");
     writePrivateFile(this.#files.certificate, key + chain);
     return issued;
+  }
+
+  #storeOrder(order: StoredOrder): void {
+    writePrivateFile(this.#files.order, JSON.stringify(order));
+    this.#order = order;
   }
 
   #store(retry: RetryState): void {

@@ -23,8 +23,8 @@ export interface CertificateOrder {
   readonly url: string | undefined;
   /** Called with the URL of a new order, before anything else is done with it. */
   readonly onOrder: (url: string) => void;
-  /** The order adds the responses that port 80 must serve to this map, by challenge token. */
-  readonly challenges: Map<string, string>;
+  /** Called with a response that port 80 must serve, before the CA is asked to fetch it. */
+  readonly onChallenge: (token: string, response: string) => void;
   /** Called with the URL of the CA's terms before the account accepts them. */
   readonly onTerms: (url: string) => void;
   /** Called for a Retry-After header, with its time in ms since the epoch. */
@@ -63,7 +63,6 @@ export async function orderCertificate(request: CertificateOrder): Promise<strin
   onWait("a new order and its challenges");
   const order = await client.createOrder({ identifiers: [{ type: "dns", value: host }] });
   request.onOrder(order.url);
-  request.challenges.clear();
   return finish(client, order, request);
 }
 
@@ -83,7 +82,7 @@ async function finish(client: acme.Client, order: acme.Order, request: Certifica
     if (status === "valid") continue;
     const challenge = challenges.find(({ type }) => type === "http-01");
     if (challenge === undefined) throw createCaError("the CA does not offer the HTTP-01 challenge");
-    request.challenges.set(challenge.token, await client.getChallengeKeyAuthorization(challenge));
+    request.onChallenge(challenge.token, await client.getChallengeKeyAuthorization(challenge));
     if (challenge.status === "pending") await client.completeChallenge(challenge);
   }
   onWait(`the validation of ${host} on port 80 (the order is ${order.status})`);

@@ -122,7 +122,7 @@ export class EtcdKeyspace implements Keyspace {
     }
     if (Number.isFinite(used)) return { used, capacity: this.#quota.bytes };
     const message =
-      "etcd denies its status, and its /metrics cannot be read; give the service's user the root role, or upgrade etcd";
+      "etcd denies its status, and its /metrics cannot be read; let the service read /metrics at the store's endpoints, or set --storage-limit to at most half of etcd's quota";
     throw new EtcdError("rejected", { code: Code.permissionDenied, message });
   }
 

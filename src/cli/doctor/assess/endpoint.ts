@@ -57,7 +57,9 @@ export function assessEndpoint(input: EndpointInput): readonly Finding[] {
       : error(
           "endpoint_unwilling",
           `${label} accepts connections, but the status request failed: ${reason}`,
-          "check the member's log",
+          reason.includes("permission denied")
+            ? "run doctor with root's certificate or password, because this version of etcd only shows its status to root"
+            : "check the member's log",
         ),
   ];
 }

@@ -28,7 +28,7 @@ const COMPACTION_ADVICE = "unless it has --auto-compaction-retention, its histor
 /** A call also fails when an outage begins, and the probe reports that. */
 const TOLERATED_FAILURES = 2;
 const NO_QUOTA =
-  "the registry's etcd cluster does not reveal its quota, so the storage limit assumes at least 2 GiB; let the service read /metrics at the store's endpoints, or upgrade etcd to the latest 3.6";
+  "the registry's etcd cluster does not reveal its quota, so the storage limit assumes at least 2 GiB; let the service read /metrics at the store's endpoints, or set --storage-limit to at most half of the quota";
 
 export class EtcdUsage implements Usage, History {
   sums = new NetworkSums();

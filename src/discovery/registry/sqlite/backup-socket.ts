@@ -10,7 +10,7 @@
  */
 
 import { once } from "node:events";
-import { chmodSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { dirname, join } from "node:path";
 import type { Logger } from "pino";
@@ -18,6 +18,7 @@ import { LAST_BACKUP } from "#discovery/rules/activity.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { type ShortPath, shortenSocketPath } from "#lib/files/socket-file.ts";
 import { setPaused } from "../pause-tokens.ts";
+import { tryChmod } from "./sqlite-file.ts";
 import type { SqliteRegistry } from "./sqlite-registry.ts";
 
 /** A slower backup is aborted, because the WAL grows while checkpoints are suspended. */
@@ -86,14 +87,13 @@ export async function openBackupSocket(
   try {
     short = shortenSocketPath(path);
     await once(server.listen(short.path), "listening");
-    chmodSync(path, OWNER_ONLY);
   } catch (error) {
-    server.close();
     short?.release();
     logger.warn({ path, error }, "the registry can only be backed up while the service is stopped");
     return { close: () => Promise.resolve() };
   }
   server.once("close", short.release);
+  tryChmod(path, OWNER_ONLY);
   // A failed accept affects only that backup.
   server.on("error", (error) => logger.warn({ error }, "a backup could not connect"));
   return {

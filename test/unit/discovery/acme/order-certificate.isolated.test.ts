@@ -87,6 +87,15 @@ test.for(STEPS.flatMap((step) => Object.entries(CUTS).map(([cut, fault]) => ({ s
   },
 );
 
+test("a restarted service answers its order's challenge at once, because the CA may still be validating", async () => {
+  const { run, failOnce } = prepare();
+  failOnce("challenge", stopService);
+  const { challenges } = await run(30_000);
+  expect(challenges.size).toBe(1);
+  expect((await run(1000)).challenges).toEqual(challenges);
+  expect((await run(HOUR_MS)).challenges.size).toBe(0);
+});
+
 test("a slow CA is asked again at the time of its Retry-After, also after a restart and with a wrong clock", async () => {
   const { ca, run, listTimes } = prepare();
   Object.assign(ca, { issuanceMs: 5 * HOUR_MS, aheadMs: -DAY_MS });

@@ -2,12 +2,14 @@
  * The registry on a file system that behaves like an SMB share. Sources: mount.cifs(8), "File and directory ownership and
  * permissions", and https://sqlite.org/wal.html#noshm.
  */
+
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { openBackupSocket } from "#discovery/registry/sqlite/backup-socket.ts";
 import { openSqliteRegistry } from "#discovery/registry/sqlite/open-sqlite.ts";
-import { finishBackup } from "#discovery/registry/sqlite/sqlite-backup.ts";
-import { createLogger } from "#lib/log/logger.ts";
+import { backUpSqlite, finishBackup } from "#discovery/registry/sqlite/sqlite-backup.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 vi.mock("node:fs", async (load) => {
@@ -19,15 +21,17 @@ vi.mock("node:fs", async (load) => {
   };
 });
 
+function denyChmod(): never {
+  throw Object.assign(new Error("operation not permitted"), { code: "EPERM" });
+}
+
 const createPath = (): string => join(createTemporaryFolder(), "registry.db");
 
 test("a registry whose permissions cannot be changed opens, and the log says that others can read it", async () => {
   const path = createPath();
   fs.writeFileSync(path, "");
   fs.chmodSync(path, 0o777);
-  vi.mocked(fs.chmodSync).mockImplementationOnce(() => {
-    throw Object.assign(new Error("operation not permitted"), { code: "EPERM" });
-  });
+  vi.mocked(fs.chmodSync).mockImplementationOnce(denyChmod);
   const lines: string[] = [];
   await (
     await openSqliteRegistry(
@@ -36,6 +40,16 @@ test("a registry whose permissions cannot be changed opens, and the log says tha
     )
   ).close();
   expect(lines.join()).toContain("cannot be restricted");
+});
+
+test("a running service can be backed up although its socket's permissions cannot be changed", async () => {
+  const path = createPath();
+  const registry = await openSqliteRegistry(path);
+  onTestFinished(() => registry.close());
+  vi.mocked(fs.chmodSync).mockImplementationOnce(denyChmod);
+  const socket = await openBackupSocket(registry, path, silentLogger);
+  onTestFinished(() => socket.close());
+  expect(await backUpSqlite(path, createPath())).toEqual({ clusters: 0, members: 0 });
 });
 
 test.for([
