@@ -23,6 +23,9 @@ const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
     /(?<=expire at \S+); new proxies [^"]*? restart without them(?=")/g,
     " unless the cluster is complete by then; once it is complete, they never expire",
   ],
+  // Printed commands quote their values, always with single quotes.
+  [/curl (?:\\?"|')(http[^\s\\"']+)(?:\\?"|')/g, "curl $1"],
+  [/--initial-cluster '([^']+)'/g, "--initial-cluster $1"],
   // Client records that can follow their cluster have a shorter TTL.
   [/^(_etcd(?:v3|-client[^.]*)?\._tcp\.\S+) 30 /g, "$1 300 "],
 ];
@@ -119,7 +122,7 @@ async function readV3({ lab, etcd, place }: Site, service: Quorate): Promise<Res
     ];
     const { output } = await lab.run(etcd.etcdctl, args, { place });
     // etcdctl also logs each error as JSON, with the time.
-    responses[`range ${prefix}`] = output.replaceAll(/^\{"level".*\n/gm, "");
+    responses[`range ${prefix}`] = hideNewFeatures(output.replaceAll(/^\{"level".*\n/gm, ""));
   }
   return responses;
 }

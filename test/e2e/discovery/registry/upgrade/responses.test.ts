@@ -52,7 +52,8 @@ test.concurrent.for(STORE_TYPES)(
       // A restore changes the indexes, so the model is what the previous release restores from the same file.
       const restore = async (version: Version) => {
         const target = site.createStore[targetType](version);
-        await site.quorate(version, "registry", "copy", `--from=${backup}`, ...target.targetFlags);
+        const flags = [...target.targetFlags, ...(version === "current" ? ["--reopen"] : [])];
+        await site.quorate(version, "registry", "copy", `--from=${backup}`, ...flags);
         return readHttpAndDns(site, await site.serve(version, target));
       };
       expect(await restore("current"), `restored into ${targetType}`).toEqual(await restore("previous"));
