@@ -93,7 +93,7 @@ describe("the registry file", () => {
     const path = join(createTemporaryFolder(), "registry.db");
     await openStore(path);
     const script = `
-      const { openSqliteRegistry } = await import(${JSON.stringify(join(import.meta.dirname, "../../../../../src/discovery/registry/sqlite/sqlite-registry.ts"))});
+      const { openSqliteRegistry } = await import(${JSON.stringify(join(import.meta.dirname, "../../../../../src/discovery/registry/sqlite/open-sqlite.ts"))});
       await openSqliteRegistry(${JSON.stringify(path)}).catch((error) => console.log(error.code, error.message));`;
     const second = spawnSync(process.execPath, ["--input-type=module", "-e", script], { encoding: "utf8" });
     expect(second.stdout).toContain("registry_in_use");
