@@ -9,8 +9,8 @@ import type { Flag } from "./flags.ts";
 /** Any character may be part of these. A join URL has its own parser, whose errors never quote it. */
 const VERBATIM = /PASSWORD|COMMAND|JSON|JOIN_URL/;
 
-/** A `#` without a space before it is an ordinary character, as in a shell. */
-const COMMENT = /\s#.*/s;
+/** A `#` without a space before it is an ordinary character, as in a shell. So is a number sign, as in `Project #1`. */
+const COMMENT = /\s#(?!\d).*/s;
 
 /** etcd itself would accept such a value, which doctor must know. */
 export class StrayTextError extends Error {}
