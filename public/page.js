@@ -12,6 +12,8 @@ const spoken = /** @type {HTMLElement} */ (document.getElementById("spoken"));
 /** Browsers do not reconnect after a response that is not a stream, such as a proxy's 502, so we retry ourselves. */
 const RETRY_MS = 5000;
 const UPDATE_TIMEOUT_MS = 15_000;
+/** The server sends an event at least every 3 s. */
+const SILENT_MS = 8000;
 
 /**
  * @param {string} text
@@ -25,18 +27,71 @@ function setStatus(text, tone) {
 
 /** @type {EventSource | undefined} */
 let events;
+/** @type {ReturnType<typeof setTimeout> | undefined} */
+let retryTimer;
 
 function listen() {
+  clearTimeout(retryTimer);
   events?.close();
   // A browser opens only six HTTP/1.1 connections to a host, so six hidden tabs would otherwise block all others.
-  if (document.hidden) return;
+  if (document.hidden) return stopWatching();
+  silenceTimer ??= setTimeout(showSilence, SILENT_MS);
   const source = new EventSource(location.pathname);
   events = source;
   source.addEventListener("change", () => void updateWhileStale());
+  source.addEventListener("alive", () => {
+    if (!isUpdating) noteAnswer();
+  });
   source.addEventListener("error", () => {
     setStatus("Reconnecting…", "bad");
-    if (source.readyState === EventSource.CLOSED) setTimeout(listen, RETRY_MS);
+    if (source.readyState === EventSource.CLOSED) retryTimer = setTimeout(listen, RETRY_MS);
   });
+}
+
+/** @type {ReturnType<typeof setTimeout> | undefined} */
+let silenceTimer;
+/** When the page was last known to be current. */
+let answeredAt = new Date();
+let isSilent = false;
+
+function noteAnswer() {
+  answeredAt = new Date();
+  stopWatching();
+  if (!document.hidden) silenceTimer = setTimeout(showSilence, SILENT_MS);
+}
+
+function stopWatching() {
+  clearTimeout(silenceTimer);
+  silenceTimer = undefined;
+}
+
+/** Replaces the heading, which would otherwise say "Healthy" of a server that hangs. The next update restores it. */
+function showSilence() {
+  const heading = main.querySelector("h1");
+  if (heading !== null && !isSilent) {
+    const detail = document.createElement("p");
+    detail.append(`This page is out of date. It last said: ${heading.textContent}.`);
+    const others = [...main.querySelectorAll(".nodes b > a")];
+    if (others.length > 0)
+      detail.append(" Try another member:", ...others.flatMap((link) => [" ", link.cloneNode(true)]));
+    const verdict = heading.closest(".verdict");
+    verdict?.setAttribute("class", "verdict warning");
+    verdict?.querySelector(".icon path")?.setAttribute("d", "M12 6.5v6.5m0 4.4v.1");
+    verdict?.querySelector("p")?.replaceWith(detail);
+    heading.textContent = `No answer since ${answeredAt.toLocaleTimeString()}`;
+    announce(heading.textContent);
+  }
+  isSilent = true;
+  setStatus("Reconnecting…", "bad");
+  // A connection to a machine that has vanished reports no error, so only a new one can find it again.
+  stopWatching();
+  listen();
+}
+
+/** @param {string} heading */
+function announce(heading) {
+  spoken.textContent = heading;
+  document.title = `${heading} · quorate`;
 }
 
 let isStale = false;
@@ -55,7 +110,8 @@ async function updateWhileStale() {
   } catch {
     setStatus("Reconnecting…", "bad");
     events?.close();
-    setTimeout(listen, RETRY_MS);
+    clearTimeout(retryTimer);
+    retryTimer = setTimeout(listen, RETRY_MS);
   }
   isUpdating = false;
 }
@@ -69,7 +125,10 @@ async function update() {
   const isGone = response.status === 404;
   if (next === null || !(response.ok || isGone)) throw new Error(`the update has status ${response.status}`);
   show(next);
+  isSilent = false;
+  noteAnswer();
   if (isGone) {
+    stopWatching();
     events?.close();
     document.removeEventListener("visibilitychange", listen);
     setStatus("", "");
@@ -85,9 +144,7 @@ function show(next) {
   for (const tab of [...main.querySelectorAll(".tabs > :first-child > input"), ...selected])
     if (tab instanceof HTMLInputElement) tab.checked = true;
   const after = main.querySelector("h1")?.textContent ?? "";
-  if (after === before) return;
-  spoken.textContent = after;
-  document.title = `${after} · quorate`;
+  if (after !== before) announce(after);
 }
 
 /**

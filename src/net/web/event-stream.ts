@@ -16,6 +16,10 @@ export interface EventStreamOptions {
 /** `retry` is how many milliseconds a browser waits before it reconnects. */
 const CHANGE = { event: "change", data: "", retry: 2000 };
 
+/** A page that hears nothing for 8 s says that it is stale (public/page.js). Scripts cannot see a comment, so this is an event. */
+const ALIVE = { event: "alive", data: "" };
+const ALIVE_MS = 3000;
+
 interface OpenPage {
   notify(): void;
   end(): void;
@@ -40,17 +44,21 @@ export class EventStreams {
     c.header("X-Accel-Buffering", "no");
     const response = streamSSE(c, async (stream) => {
       const ended = Promise.withResolvers<void>();
-      let unsent: Promise<void> | undefined;
-      const notify = (): void => {
-        // An event that has not left yet also covers this change, so nothing piles up for a slow reader.
-        unsent ??= stream.writeSSE(CHANGE).finally(() => {
-          unsent = undefined;
-        });
+      const unsent = new Set<typeof ALIVE>();
+      const send = (event: typeof ALIVE): void => {
+        // An event that has not left yet also covers this one, so nothing piles up for a slow reader.
+        if (unsent.has(event)) return;
+        unsent.add(event);
+        void stream.writeSSE(event).finally(() => unsent.delete(event));
       };
+      const notify = (): void => send(CHANGE);
       stream.onAbort(ended.resolve);
       const unsubscribe = this.#subscribe(topic, { notify, end: ended.resolve });
       const cleanUp = onOpen(ended.resolve);
-      const timer = setInterval(notify, this.#options.refreshMs).unref();
+      const beats = Math.ceil(this.#options.refreshMs / ALIVE_MS);
+      let count = 0;
+      const beat = (): void => send(++count % beats === 0 ? CHANGE : ALIVE);
+      const timer = setInterval(beat, this.#options.refreshMs / beats).unref();
       notify();
       await ended.promise;
       clearInterval(timer);

@@ -1,9 +1,11 @@
 /** Streams of server-sent events as a browser reads them. test/release/browser shows that pages follow them. */
+
 import { setImmediate } from "node:timers/promises";
 import { Hono } from "hono";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { must } from "#lib/assert.ts";
 import { type EventStreamOptions, EventStreams } from "#net/web/event-stream.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 
 const CHANGE = "event: change\ndata: \nretry: 2000\n\n";
 
@@ -43,6 +45,18 @@ test("an idle event stream makes its page update periodically, until the page le
   for (let n = 0; n < 3; n++) expect(new TextDecoder().decode((await reader.read()).value)).toBe(CHANGE);
   await reader.cancel();
   expect(ends.size).toBe(0);
+});
+
+test("between two updates, an idle event stream shows at least every 3 s that the server is alive", async () => {
+  stopClock("setInterval", "clearInterval");
+  const { endAll, open } = serveStreams({ refreshMs: 9000 });
+  const text = (await open("a")).text();
+  for (const _ of [1, 2, 3]) {
+    vi.advanceTimersByTime(3000);
+    await setImmediate();
+  }
+  endAll();
+  expect((await text).match(/(?<=event: )\w+/g)).toEqual(["change", "alive", "alive", "change"]);
 });
 
 test("events do not pile up for a page that does not read them", async () => {
