@@ -19,7 +19,7 @@ const SERVED = v.object({
 
 export type Served = v.InferOutput<typeof SERVED>;
 
-/** What a private service serves without any flag. */
+/** The zones and settings of a private service without any flag. */
 export const PRIVATE_DEFAULTS: Served = {
   zones: [...SERVE_FLAGS.DNS["dns-zone"].fallback],
   dnsAddresses: [],

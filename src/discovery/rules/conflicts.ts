@@ -126,13 +126,16 @@ function describeRestart({ protocol, id }: TokenMember): string {
 
 /** etcd sends the cluster's data to an `http://` peer URL without asking for a certificate, whatever its own flags demand. */
 function checkSchemes(newMember: NewMember, first: TokenMember): void {
-  const [ours, theirs] = [newMember.peerUrls, parseKnownUrls(first.peerUrls)].map((urls) =>
-    [...new Set(urls.map(({ scheme }) => scheme))].toSorted().join(" and "),
-  );
+  const ours = formatSchemes(newMember.peerUrls);
+  const theirs = formatSchemes(parseKnownUrls(first.peerUrls));
   if (ours === theirs) return;
   rejectRequest("scheme_mismatch", `${describeMemberByName(first)} advertises ${theirs}, not ${ours}`, {
     advice: `use ${theirs} in --initial-advertise-peer-urls, so that no founder gets the data without TLS; if the mistake is that member's, ${describeRestart(first)} with ${ours}`,
   });
+}
+
+function formatSchemes(urls: readonly PeerUrl[]): string {
+  return [...new Set(urls.map(({ scheme }) => scheme))].toSorted().join(" and ");
 }
 
 /** IDs hash the discovery URL, so two spellings create two clusters that reject each other. */

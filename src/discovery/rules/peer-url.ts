@@ -72,7 +72,7 @@ export function parsePeerUrl(text: string, kind: "peer" | "client" = "peer"): Pe
   return { text, scheme, host: host.host, port, reach: classifyReach(host) };
 }
 
-/** A stored host may have a Kelvin sign in the place of a K. Its token must still open, so that it can be corrected. */
+/** A stored host may have a Kelvin sign instead of a K. Its token must still open, so that it can be corrected. */
 export function parseStoredUrl(text: string): PeerUrl {
   return { ...parsePeerUrl(text.replaceAll("\u212a", "K")), text };
 }

@@ -51,7 +51,7 @@ export function openServerTls(options: ServerTlsOptions, logger: Logger): Server
 }
 
 const CLIENT_USAGE = "1.3.6.1.5.5.7.3.2";
-/** What `openssl x509 -addtrust clientAuth` appends to a certificate: a sequence with a list of that one usage. */
+/** `openssl x509 -addtrust clientAuth` appends these bytes to a certificate: a sequence with a list of that one usage. */
 const TRUST_FOR_CLIENTS = Buffer.from("300c300a06082b06010505070302", "hex");
 
 /**

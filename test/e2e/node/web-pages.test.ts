@@ -1,4 +1,4 @@
-/** What a web page can do to nodes and proxies, in a real browser. It resolves every host name to 127.0.0.1. */
+/** The access that a web page has to nodes and proxies, in a real browser. It resolves every host name to 127.0.0.1. */
 import { hostname } from "node:os";
 import { chromium, type Page } from "playwright-core";
 import { expect, test } from "vitest";
