@@ -7,6 +7,11 @@ import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { isInOwnDomain } from "#discovery/rules/dns-token.ts";
 import { formatEndpoint, isLocalHost, parseEndpoints } from "#discovery/rules/endpoint.ts";
 import { listMembersIn } from "#discovery/rules/fleet.ts";
+import {
+  type ClientEntry,
+  listClientEntries,
+  toClientEntry,
+} from "#discovery/rules/follow/client-entries.ts";
 import type { Followed } from "#discovery/rules/follow/known-members.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
@@ -28,7 +33,7 @@ import {
   type StartCommand,
 } from "./start-commands.ts";
 
-/** The maximum number of endpoints in a command. */
+/** The maximum number of endpoints in a command that only needs one member to answer. */
 const ENDPOINTS_MAX = 7;
 
 export const DNS_IS_OFF = html`This service does not serve DNS. Its operator can turn that on with <code>--listen-dns</code>.`;
@@ -92,12 +97,16 @@ export function renderUseSection(cluster: TokenCluster, context: CommandContext)
   if (!isComplete(cluster)) return undefined;
   if (cluster.kind === "signed") return renderClientCommands(cluster, context);
   const isSeen = cluster.observation?.seenAt !== undefined;
-  const urls = (isSeen ? listSeenClientUrls(cluster) : guessClientUrls(cluster, context)).slice(
-    0,
-    ENDPOINTS_MAX,
-  );
+  const urls = isSeen
+    ? listSeenClientUrls(cluster, listClientEntries(cluster))
+    : guessClientUrls(cluster, context);
   // These commands write a key, so they must not lead to another cluster.
   if (urls.length === 0 || cluster.observation?.state === "superseded") return undefined;
+  // A health check that left out the missing voters would pass although the cluster is degraded.
+  const missing = [...listMembersIn(cluster, "unstarted"), ...listMembersIn(cluster, "down")]
+    .filter(({ isVoter }) => isVoter)
+    .map((member) => toClientEntry(cluster, member));
+  const checked = [...new Set([...urls, ...listSeenClientUrls(cluster, missing)])];
   const caveat = isSeen
     ? ""
     : " The service only knows their peer URLs, so change these endpoints if yours differ.";
@@ -107,25 +116,34 @@ export function renderUseSection(cluster: TokenCluster, context: CommandContext)
   ].map(([label = "", program = ""]) => ({
     id: `check-${toElementId(label)}`,
     label,
-    content: copyable(formatCheckCommands(program, urls), `Copy the commands for ${label}`),
+    content: copyable(
+      formatCheckCommands(program, checked, urls.slice(0, ENDPOINTS_MAX)),
+      `Copy the commands for ${label}`,
+    ),
   }));
   return html`<p class="hint">Check the members’ health, and store a key.${caveat}</p>${tabs("client", "Client", programs)}`;
 }
 
 /**
- * Returns a URL for each member of the client records. Certificates are made for the URL that a member advertises, so
+ * Returns a URL for each of the given members. Certificates are made for the URL that a member advertises, so
  * that wins, unless it only works on the member's own machine, or needs the token's DNS names without TLS.
  */
-function listSeenClientUrls(cluster: Followed): readonly string[] {
-  return listClientTargets(toPublishedCluster(cluster), undefined).flatMap(({ id, endpoints }) => {
-    const member = cluster.observation?.members.find((each) => each.id === id);
-    const advertised = parseEndpoints(member?.clientUrls ?? []).filter(
-      (url) =>
-        !isLocalHost(url) && (url.scheme === "https" || !isInOwnDomain(cluster, url.host.toLowerCase())),
-    );
-    const best = advertised.find(({ port }) => port === endpoints[0]?.port) ?? advertised[0] ?? endpoints[0];
-    return best === undefined ? [] : formatEndpoint(best);
-  });
+function listSeenClientUrls(
+  cluster: Followed,
+  clients: readonly ClientEntry[] | undefined,
+): readonly string[] {
+  return listClientTargets({ ...toPublishedCluster(cluster), clients }, undefined).flatMap(
+    ({ id, endpoints }) => {
+      const member = cluster.observation?.members.find((each) => each.id === id);
+      const advertised = parseEndpoints(member?.clientUrls ?? []).filter(
+        (url) =>
+          !isLocalHost(url) && (url.scheme === "https" || !isInOwnDomain(cluster, url.host.toLowerCase())),
+      );
+      const best =
+        advertised.find(({ port }) => port === endpoints[0]?.port) ?? advertised[0] ?? endpoints[0];
+      return best === undefined ? [] : formatEndpoint(best);
+    },
+  );
 }
 
 function guessClientUrls(cluster: Followed, context: CommandContext): readonly string[] {

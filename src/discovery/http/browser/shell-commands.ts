@@ -115,10 +115,17 @@ export function formatNewTokenCommand(
 /**
  * Returns commands that check a cluster and store a key. etcdctl rejects `--endpoints` in a shell that has exported the
  * variable, so they neither use the flag nor export the variable.
+ * @param checked The client URLs of all voters.
+ * @param urls Some client URLs that are expected to work.
  */
-export function formatCheckCommands(program: string, urls: readonly string[]): string {
+export function formatCheckCommands(
+  program: string,
+  checked: readonly string[],
+  urls: readonly string[],
+): string {
   const tls =
     urls[0]?.startsWith("https:") === true ? " --cacert ca.pem --cert client.pem --key client.key" : "";
-  const client = joinContinuationLines([`ETCDCTL_ENDPOINTS=${quoteForShell(urls.join(","))}`, program + tls]);
-  return `${client} endpoint health\n${client} put greeting hello`;
+  const formatClient = (endpoints: readonly string[]): string =>
+    joinContinuationLines([`ETCDCTL_ENDPOINTS=${quoteForShell(endpoints.join(","))}`, program + tls]);
+  return `${formatClient(checked)} endpoint health\n${formatClient(urls)} put greeting hello`;
 }

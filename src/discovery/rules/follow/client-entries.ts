@@ -21,16 +21,19 @@ export function listClientEntries(cluster: Followed): readonly ClientEntry[] | u
   const { observation } = cluster;
   if (observation === undefined) return undefined;
   return listKnownMembers(cluster).flatMap((member) => {
-    const { listed, observed, isVoter, addresses } = member;
     const condition = getObservedCondition(observation, member);
     // Without a majority, it may be the service that is cut off.
     const isUsable =
       condition === "down" ? observation.state !== "seen" : ["answers", "unknown"].includes(condition);
-    if (!isVoter || !isUsable) return [];
-    const id = observed?.id ?? listed?.id ?? "";
-    const clients = listOwnClients(cluster, member);
-    return { id, listedId: listed?.id, peerUrls: addresses, clients, presentPort: observed?.presentPort };
+    return member.isVoter && isUsable ? toClientEntry(cluster, member) : [];
   });
+}
+
+export function toClientEntry(cluster: Followed, member: KnownMember): ClientEntry {
+  const { listed, observed, addresses } = member;
+  const id = observed?.id ?? listed?.id ?? "";
+  const clients = listOwnClients(cluster, member);
+  return { id, listedId: listed?.id, peerUrls: addresses, clients, presentPort: observed?.presentPort };
 }
 
 /**

@@ -137,6 +137,25 @@ test("the page and token show have the present members, and the page's commands 
   expect(shown).toMatch(/^<i>m4 +4 +member +answers +3\.5\.21 +\S+ +http:\/\/10\.0\.0\.4:4001$/m);
 });
 
+test.for(["open", "dns"] as const)(
+  "the page's health check includes a voter that has not started or is down, but not another cluster: %s token",
+  async (kind) => {
+    const cluster = await (await open()).found("a", kind);
+    const readCommands = async () =>
+      [...(await cluster.page()).matchAll(/ENDPOINTS=(\S+) \\\s+etcdctl (\w+)/g)].map(
+        ([, urls = "", verb]) => `${verb} ${urls.replaceAll("http://10.0.0.", "")}`,
+      );
+    const members = [createMember(1), createMember(2), createMember(3, { clientUrls: [] })];
+    await cluster.see([1, 2], { members });
+    expect(await readCommands()).toEqual(["endpoint 1:4001,2:4001,3:2379", "put 1:4001,2:4001"]);
+    await cluster.see();
+    await cluster.see([1, 2]);
+    expect(await readCommands()).toEqual(["endpoint 1:4001,2:4001,3:4001", "put 1:4001,2:4001"]);
+    await cluster.see([1, 2], { strangers: [3] });
+    expect(await readCommands()).toEqual(["endpoint 1:4001,2:4001", "put 1:4001,2:4001"]);
+  },
+);
+
 test.for(["open", "dns"] as const)("the page of a destroyed cluster is not green: %s token", async (kind) => {
   const { found, clock } = await open();
   const cluster = await found("a", kind);
