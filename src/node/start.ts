@@ -234,6 +234,7 @@ class MemberLifecycle {
       reports: () => node.reports.collect(),
       methods: v3Api.methods,
       metrics: v3Api.getMethodMetrics,
+      identifyCaller: v3Api.identifyCaller,
       mayWrite: this.#config.uiWrite,
       quotaBytes: this.#config.v3.quotaBytes,
       logger: this.#log.logger.child({ caller: "node/api/ui" }),

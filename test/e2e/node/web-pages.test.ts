@@ -118,6 +118,7 @@ test("only the pages that --cors allows can use a node or a proxy, and its own p
     [tlsUrl, "any.test"],
   ] as const) {
     await open(base, name, "/ui/keys?key=secret");
+    await page.getByRole("link", { name: "Edit" }).click();
     await page.locator("textarea").fill(name);
     await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Save" }).click()]);
     expect.soft(await (await post(url, "range", { key: KEY })).text()).toContain(btoa(name));

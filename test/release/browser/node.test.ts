@@ -89,10 +89,11 @@ test("the key browser creates, changes and deletes keys without JavaScript", asy
   await page.getByLabel("Value").fill("hello\n<b>you</b>");
   await page.getByRole("button", { name: "Save" }).click();
   await waitForHeadline(page, "/app/greeting");
+  await page.getByRole("link", { name: "Edit" }).click();
   expect(await page.getByLabel("Value").inputValue()).toBe("hello\n<b>you</b>");
   await page.getByLabel("Value").fill("good night");
   await page.getByRole("button", { name: "Save" }).click();
-  expect(await page.getByLabel("Value").inputValue()).toBe("good night");
+  expect(await page.locator(".value").innerText()).toBe("good night");
   await page.getByText("Delete this key").click();
   await page.getByRole("button", { name: "Delete permanently" }).click();
   await waitForHeadline(page, "/app/");
@@ -128,9 +129,10 @@ test("with authentication enabled, a user signs in, edits a key and signs out", 
   await page.getByLabel("Password").fill("secret");
   await page.keyboard.press("Enter");
   await waitForHeadline(page, "k");
+  await page.getByRole("link", { name: "Edit" }).click();
   await page.getByLabel("Value").fill("by root");
   await page.getByRole("button", { name: "Save" }).click();
-  expect(await page.getByLabel("Value").inputValue()).toBe("by root");
+  expect(await page.locator(".value").innerText()).toBe("by root");
   expect(await page.evaluate("document.cookie")).toBe("");
   await page.getByRole("button", { name: "Sign out" }).click();
   await page.getByRole("link", { name: "Keys", exact: true }).click();

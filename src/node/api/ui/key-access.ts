@@ -19,8 +19,12 @@ export interface KeyEntry {
 
 export interface FolderListing {
   readonly entries: readonly (FolderEntry | KeyEntry)[];
-  /** The number of keys under the prefix, at any depth and on all pages, if the API can count them cheaply. */
-  readonly count: number | undefined;
+  /** The number of keys on all pages. A folder counts as its `count`, or else as one. */
+  readonly count: number;
+  /** How many of them are on earlier pages. */
+  readonly skipped: number;
+  /** Whether the user's permissions may hide some keys. */
+  readonly isPartial: boolean;
   /** The start of the next page, if there is one. */
   readonly next: string | undefined;
 }
@@ -43,12 +47,14 @@ export interface KeyAccess {
    */
   listFolder(folder: string, from: string): Promise<FolderListing>;
   find(key: string): Promise<KeyView | undefined>;
+  /** Whether the user may change this key, or with `isPrefix` any key that starts with it. */
+  mayWrite(key: string, isPrefix: boolean): boolean;
   /**
    * Writes a key, or deletes it if `value` is undefined.
    * @param revision The key's expected revision, or 0 if the key must not exist.
-   * @returns False if another client changed the key first.
+   * @returns The revision of the change, or undefined if the key did not have the expected revision.
    */
-  change(key: string, revision: number, value: string | undefined): Promise<boolean>;
+  change(key: string, revision: number, value: string | undefined): Promise<number | undefined>;
 }
 
 /** The maximum number of entries on a page. */
@@ -58,8 +64,11 @@ export const PAGE_ENTRIES_MAX = 50;
 export const KEY_LENGTH_MAX = 4096;
 
 export class KeyAccessError extends Error {
-  /** `signIn` means that credentials are missing or expired, and `denied` that the user lacks permission. */
-  readonly reason: "signIn" | "denied" | "failed";
+  /**
+   * `signIn` means that the v3 credentials are missing or expired, and `denied` that the v3 user lacks permission.
+   * `v2SignIn` means either for a v2 user.
+   */
+  readonly reason: "signIn" | "v2SignIn" | "denied" | "readOnly" | "invalid" | "failed";
 
   constructor(reason: KeyAccessError["reason"], message: string, options?: ErrorOptions) {
     super(message, options);

@@ -13,6 +13,26 @@ export function parseKeyText(text: string): Uint8Array {
   return encodeRawText(goUnquote(`"${text.replaceAll('"', '\\"')}"`) ?? text);
 }
 
+/** Returns a key as people read and type it. Only a key with unprintable bytes keeps its escapes. */
+export function displayKey(text: string): string {
+  return text.replaceAll("\\\\", "").includes("\\") ? text : text.replaceAll("\\\\", "\\");
+}
+
+/**
+ * Converts a typed key to its text form. A backslash is only a backslash.
+ * @param offered The key that the field was filled with. If it has unprintable bytes, their escapes stay escapes.
+ */
+export function readTypedKey(typed: string, offered: string): string {
+  const shown = displayKey(offered);
+  if (!typed.startsWith(shown)) return formatKeyText(encodeRawText(typed));
+  return offered + formatKeyText(encodeRawText(typed.slice(shown.length)));
+}
+
+/** Returns a key up to and including its last slash. */
+export function getParentFolder(key: string): string {
+  return key.slice(0, key.lastIndexOf("/") + 1);
+}
+
 /**
  * Decodes a value as text. Returns undefined if it is not valid UTF-8, or contains control characters other than white
  * space.

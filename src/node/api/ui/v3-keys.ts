@@ -18,7 +18,7 @@ import {
   type RangeResponse,
   type RequestOpSchema,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
-import { getPrefixEnd } from "#etcd-api/proto/key-range.ts";
+import { decodeKeyRange, getPrefixEnd } from "#etcd-api/proto/key-range.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
@@ -33,6 +33,7 @@ import {
   PAGE_ENTRIES_MAX,
 } from "./key-access.ts";
 import { formatKeyText, parseKeyText } from "./key-text.ts";
+import { intersect, type V3Rights } from "./v3-rights.ts";
 import { formatValuePreview } from "./value-text.ts";
 
 /** How long one page waits for the remaining times of all its leases. Only the leader knows them. */
@@ -41,20 +42,23 @@ const LEASES_WAIT_MS = 2000;
 export class V3Keys implements KeyAccess {
   readonly #client: InProcessClient;
   readonly #hasLeader: boolean;
+  readonly #rights: V3Rights;
 
-  constructor(client: InProcessClient, hasLeader: boolean) {
+  constructor(client: InProcessClient, hasLeader: boolean, rights: V3Rights) {
     this.#client = client;
     this.#hasLeader = hasLeader;
+    this.#rights = rights;
   }
 
   async listFolder(folder: string, from: string): Promise<FolderListing> {
     const prefix = decodeLatin1(parseKeyText(folder));
     const start = decodeLatin1(parseKeyText(from));
-    const range = this.#range.bind(this);
+    const range = this.#rangeReadable.bind(this);
     const { entries, next } = await listV3Folder(range, prefix, start, PAGE_ENTRIES_MAX);
     const times = await this.#fetchTimesLeft(
       entries.map((entry) => (entry.isFolder ? 0n : entry.found.lease)),
     );
+    const earlier = { key: encodeLatin1(prefix || "\0"), rangeEnd: encodeLatin1(start), countOnly: true };
     const text = (key: string): string => formatKeyText(encodeLatin1(key.slice(0, KEY_LENGTH_MAX + 1)));
     return {
       entries: entries.map((entry) => {
@@ -69,6 +73,8 @@ export class V3Keys implements KeyAccess {
         return { type: "key", key, preview: formatValuePreview(value), bytes: value.length, expiry };
       }),
       count: await countKeys(range, prefix),
+      skipped: start <= (prefix || "\0") ? 0 : toNumber((await range(earlier)).count),
+      isPartial: !this.#rights.isRoot,
       next: next === undefined ? undefined : text(next),
     };
   }
@@ -116,14 +122,20 @@ export class V3Keys implements KeyAccess {
     return times;
   }
 
+  mayWrite(text: string, isPrefix: boolean): boolean {
+    const key = parseKeyText(text);
+    const range = decodeKeyRange(key, isPrefix ? getPrefixEnd(key) : new Uint8Array());
+    return intersect(this.#rights.editable, range).length > 0;
+  }
+
   /** Writes or deletes a key in a transaction. An existing key keeps its lease. */
-  async change(text: string, modRevision: number, value: string | undefined): Promise<boolean> {
+  async change(text: string, modRevision: number, value: string | undefined): Promise<number | undefined> {
     const key = parseKeyText(text);
     const change: MessageInitShape<typeof RequestOpSchema>["request"] =
       value === undefined
         ? { case: "requestDeleteRange", value: { key } }
         : { case: "requestPut", value: { key, value: encodeRawText(value), ignoreLease: modRevision !== 0 } };
-    const { succeeded } = await this.#call(KV.method.txn, {
+    const { succeeded, header } = await this.#call(KV.method.txn, {
       compare: [
         {
           key,
@@ -134,7 +146,19 @@ export class V3Keys implements KeyAccess {
       ],
       success: [{ request: change }],
     });
-    return succeeded;
+    return succeeded ? toNumber(header?.revision ?? 0n) : undefined;
+  }
+
+  /** Counts the keys of a range, or finds its first, in the parts that the user may read. The API rejects any more. */
+  async #rangeReadable(fields: RangeFields): ReturnType<ReadRange> {
+    const wanted = decodeKeyRange(fields.key ?? new Uint8Array(), fields.rangeEnd ?? new Uint8Array());
+    let count = 0n;
+    for (const { start, end = NO_END } of intersect(this.#rights.readable, wanted)) {
+      const found = await this.#range({ ...fields, key: encodeLatin1(start), rangeEnd: encodeLatin1(end) });
+      if (found.kvs.length > 0) return found;
+      count += found.count;
+    }
+    return { kvs: [], count };
   }
 
   /** Reads are serializable, so that the key browser works without a leader. */
@@ -149,13 +173,26 @@ export class V3Keys implements KeyAccess {
     try {
       return await this.#client.call(method, request);
     } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
-      const isAnonymous = error.code === Code.unauthenticated || error === RPC_ERRORS.userEmpty;
-      if (isAnonymous) throw new KeyAccessError("signIn", error.message, { cause: error });
-      const reason = error.code === Code.permissionDenied ? "denied" : "failed";
-      throw new KeyAccessError(reason, error.message, { cause: error });
+      return rethrowRpcError(error);
     }
   }
+}
+
+/** Throws an RpcError as a KeyAccessError, and any other error as it is. */
+export function rethrowRpcError(error: unknown): never {
+  if (!(error instanceof RpcError)) throw error;
+  // A JWT becomes outdated whenever a user or a role changes.
+  const isOutdated = error === RPC_ERRORS.authOldRevision;
+  if (error.code === Code.unauthenticated || error === RPC_ERRORS.userEmpty || isOutdated)
+    throw new KeyAccessError("signIn", "You are not signed in, or your sign-in has expired.");
+  if (error.code === Code.permissionDenied)
+    throw new KeyAccessError(
+      "denied",
+      "None of your roles allows this. Ask an administrator, or sign in as another user.",
+    );
+  throw new KeyAccessError(error.code === Code.invalidArgument ? "invalid" : "failed", error.message, {
+    cause: error,
+  });
 }
 
 /** Formats an ID as etcdctl prints it. */
@@ -181,7 +218,7 @@ const NO_END = "\0";
 const READ_BYTES_MAX = 16_000_000;
 
 type RangeFields = Partial<Omit<RangeRequest, "$typeName">>;
-type ReadRange = (request: RangeFields) => Promise<RangeResponse>;
+type ReadRange = (request: RangeFields) => Promise<Pick<RangeResponse, "kvs" | "count">>;
 
 /**
  * Lists up to `limit` keys and folders directly below a prefix, with `/` as the separator. A folder of any size costs

@@ -207,7 +207,7 @@ export class V2Api {
       });
     } else if (this.#ui !== undefined && `${path}/`.startsWith(UI_PREFIX)) {
       if (path.startsWith(UI_PREFIX)) this.#ui.handle(incoming, outgoing, extra);
-      else sendResponse(outgoing, redirect(request.method, UI_PREFIX, query), extra);
+      else sendResponse(outgoing, redirect(request.method, `.${UI_PREFIX}`, query), extra);
     } else if (this.#ui !== undefined && path === "/" && isFromBrowser(request)) {
       sendResponse(
         outgoing,

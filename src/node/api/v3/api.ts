@@ -34,6 +34,7 @@ import { WatchStream } from "./watch/watch-stream.ts";
 export interface V3Api {
   readonly methods: Methods;
   readonly getMethodMetrics: GrpcMetrics["getMethodMetrics"];
+  readonly identifyCaller: Authenticator["identifyCaller"];
   /** Ends all streams and pending password checks. Other calls continue. */
   close(): void;
 }
@@ -80,6 +81,7 @@ export function createV3Api({ operations, ...options }: V3ApiOptions): V3Api {
   return {
     methods: table.methods,
     getMethodMetrics: metrics.getMethodMetrics,
+    identifyCaller: (call) => authenticator.identifyCaller(call),
     close() {
       context.streams.close();
       context.passwords.close();

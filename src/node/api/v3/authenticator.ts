@@ -16,7 +16,7 @@ import type { V3Node } from "./v3-node.ts";
 const BEARER = "Bearer ";
 
 /** Returns the auth token that the client sent, unchecked. */
-export function getAuthToken(call: ServerCall): string | undefined {
+export function getAuthToken(call: Pick<ServerCall, "metadata">): string | undefined {
   return call.metadata("token") ?? call.metadata("authorization");
 }
 
@@ -39,7 +39,7 @@ export class Authenticator {
    * Identifies the caller. Returns NOBODY if auth is disabled or the client has no credentials.
    * @throws RpcError invalidAuthToken, synchronously or as a rejected promise.
    */
-  identifyCaller(call: ServerCall): AuthCaller | Promise<AuthCaller> {
+  identifyCaller(call: Pick<ServerCall, "metadata" | "commonName">): AuthCaller | Promise<AuthCaller> {
     const { node, clientCertAuth } = this.#options;
     const { auth } = node.machine;
     if (!auth.isEnabled) return NOBODY;

@@ -43,9 +43,33 @@ export async function tourNode(
   await show("node-keys", "keys?folder=/registry/");
   await show("node-key", `keys?key=${POD}`);
   await show("node-key-binary", "keys?key=/registry/token");
-  await page.goto(`${url}/ui/keys?key=/registry/missing`);
+  await show("node-key-large", "keys?key=/large");
+  await show("node-key-missing", "keys?key=/registry/missing");
+  await page.getByRole("link", { name: "Create this key" }).click();
+  await takeWhen(/New key/, "node-key-new");
+  await page.goto(`${url}/ui/keys?folder=/many/`);
+  for (const last of [100, 105]) {
+    await page.getByRole("link", { name: "Next page" }).click();
+    await page.getByText(`to ${last} of`).waitFor();
+  }
+  await take("node-keys-last-page");
+  const edit = async (key: string): Promise<void> => {
+    await page.goto(`${url}/ui/keys?key=${key}`);
+    await page.getByRole("link", { name: "Edit" }).click();
+    await page.getByLabel("Value").fill("draining");
+  };
+  const save = (): Promise<void> => page.getByRole("button", { name: "Save" }).click();
+  await edit("/registry/health");
+  await take("node-key-edit");
+  await call("kv/put", { key: btoa("/registry/health"), value: btoa("degraded") });
+  await save();
+  await takeWhen(/Not saved/, "node-key-conflict");
+  await save();
+  await page.getByText("The cluster has stored").waitFor();
   await unfold(page);
-  await take("node-key-missing");
+  await take("node-key-saved");
+  await page.getByRole("button", { name: "Delete permanently" }).click();
+  await takeWhen(/You have deleted/, "node-key-deleted");
   await fetch(`${url}/v2/keys/session?value=open&ttl=600`, { method: "PUT" });
   await show("node-v2-keys", "v2");
   await show("node-404", "keys/plain");
@@ -54,12 +78,16 @@ export async function tourNode(
   await show("node-alarm", "");
   await call("maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE", memberID: "1" });
 
+  await edit(POD);
   await enableAuth(call);
+  await save();
+  await takeWhen(/Not saved/, "node-key-sign-in");
   await show("node-sign-in", "keys");
   await signIn(page, "wrong");
   await takeWhen(/Sign-in failed/, "node-sign-in-failed");
   await signIn(page, "secret");
-  await takeWhen(/Permission denied/, "node-denied");
+  await takeWhen(/that you may read/, "node-keys-of-user");
+  await show("node-denied", "v2");
 
   await page.goto(`${url}/ui/`);
   await third?.program.stop("SIGKILL");
@@ -95,6 +123,8 @@ async function putKeys(call: Call): Promise<void> {
     lease,
   });
   await put("/registry/config", `{"replicas":3,"images":[${'"example.com/web:1.4",'.repeat(9)}"pause"]}`);
+  await put("/large", "\0large value".repeat(400));
+  for (let at = 100; at < 205; at++) await put(`/many/${at}`, "v");
   await put("/registry/empty", "");
   await put("/registry/health", "ok");
   await put("/registry/leader", "worker-3", { lease });

@@ -157,6 +157,7 @@ const CLIENT_ROUTES: HttpTable = [
   ["GET /ui/", EVENTS],
   ["GET /ui/keys?folder=many/"],
   ["GET /ui/keys?key=large"],
+  ["GET /ui/keys?key=large&download"],
   ["POST /ui/keys", { body: "key=ui{n}&revision=0&value=v", headers: ORIGIN }],
   ["GET /ui/v2?folder=/many/"],
   ["POST /ui/v2", { body: "key=/ui/{n}&revision=0&value=v", headers: ORIGIN }],

@@ -10,7 +10,7 @@ import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { ApiRequest } from "#node/api/http/request.ts";
 import type { Passwords } from "#node/api/passwords.ts";
 import type { V2AuthStore } from "./auth-store.ts";
-import { isAllowedByRole, V2_GUEST, V2_ROOT, type V2User } from "./permissions.ts";
+import { isAllowedByRole, V2_GUEST, V2_ROOT, type V2Role, type V2User } from "./permissions.ts";
 
 /** Decides synchronously unless a password must be hashed. Promises may reject with ApiError tooManyRequests or stopped. */
 export class Authorizer {
@@ -54,6 +54,18 @@ export class Authorizer {
     };
     const user = certified ?? this.#findUserByPassword(header, request);
     return user instanceof Promise ? user.then(decide) : decide(user);
+  }
+
+  get isEnabled(): boolean {
+    return this.#store.enabled;
+  }
+
+  /** Returns the roles of the request's user, or undefined without valid credentials. */
+  async findRoles(request: ApiRequest): Promise<readonly V2Role[] | undefined> {
+    const header = request.header("authorization");
+    const certified = this.#clientCertAuth ? this.#findUserByCertificate(request) : undefined;
+    const user = header === "" ? certified : await this.#findUserByPassword(header, request);
+    return user && (user.roles ?? []).flatMap((name) => this.#store.findRole(name) ?? []);
   }
 
   isRoot(request: ApiRequest): boolean | Promise<boolean> {

@@ -1,6 +1,12 @@
-import { assert, property, string, uint8Array } from "fast-check";
+import { assert, constantFrom, property, string, uint8Array } from "fast-check";
 import { expect, test } from "vitest";
-import { formatKeyText, parseKeyText, toPrintableText } from "#node/api/ui/key-text.ts";
+import {
+  displayKey,
+  formatKeyText,
+  parseKeyText,
+  readTypedKey,
+  toPrintableText,
+} from "#node/api/ui/key-text.ts";
 
 test("any key survives a round trip through its display text", () => {
   assert(
@@ -10,18 +16,21 @@ test("any key survives a round trip through its display text", () => {
   );
 });
 
-test("a typed key is taken literally, except for escapes", () => {
+test("a typed key is taken literally, and is shown as it was typed", () => {
   assert(
-    property(
-      string({ unit: "grapheme" }).filter((text) => !text.includes("\\")),
-      (text) => {
-        expect(parseKeyText(text)).toEqual(new Uint8Array(Buffer.from(text)));
-      },
-    ),
+    property(string({ unit: constantFrom("\\", "t", "x", "8", "6", '"', "/", "ü") }), (typed) => {
+      const key = readTypedKey(typed, "");
+      expect(parseKeyText(key)).toEqual(new Uint8Array(Buffer.from(typed)));
+      expect(displayKey(key)).toBe(typed);
+    }),
   );
-  expect(parseKeyText(String.raw`C:\Windows`)).toEqual(new Uint8Array(Buffer.from(String.raw`C:\Windows`)));
-  expect(parseKeyText(String.raw`a\x00"`)).toEqual(new Uint8Array([97, 0, 34]));
-  expect(formatKeyText(new Uint8Array([47, 0xff, 0]))).toBe(String.raw`/\xff\x00`);
+});
+
+test("a key that is typed after a binary folder stays in that folder", () => {
+  const folder = formatKeyText(new Uint8Array([0xff, 92, 47]));
+  expect(displayKey(folder)).toBe(String.raw`\xff\\/`);
+  const key = readTypedKey(`${displayKey(folder)}\\t`, folder);
+  expect(parseKeyText(key)).toEqual(new Uint8Array([0xff, 92, 47, 92, 116]));
 });
 
 test.for([

@@ -7,72 +7,13 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { must } from "#lib/assert.ts";
-import { createLogger } from "#lib/log/logger.ts";
-import type { UiOptions } from "#node/api/ui/ui.ts";
-import type { V2Api } from "#node/api/v2/api.ts";
 import type { LeaseTimes } from "#node/api/v3/v3-node.ts";
 import type { PeerReport } from "#node/peer/interfaces.ts";
-import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
 import { serve } from "#test/unit/etcd-api/server/support/serving.ts";
-import { serveApi } from "#test/unit/node/api/v2/support/serve.ts";
 import { callUnary } from "#test/unit/node/api/v3/support/calls.ts";
 import { GRANT, PUT } from "#test/unit/node/api/v3/support/methods.ts";
-import { enableAuth, getValue, type Opened, openApi } from "#test/unit/node/api/v3/support/open.ts";
-
-interface Served {
-  readonly url: string;
-  readonly api: V2Api;
-  readonly v3: Opened;
-  readonly node: OneMemberNode;
-  /** Fetches a page, and returns its status, its headline and its whole text. */
-  readonly get: (
-    path: string,
-    headers?: Readonly<Record<string, string>>,
-  ) => Promise<[number, string, string]>;
-  readonly post: (
-    path: string,
-    fields: Readonly<Record<string, string>>,
-    headers?: Readonly<Record<string, string>>,
-  ) => Promise<Response>;
-}
-
-async function serveUi(
-  options: Partial<UiOptions> = {},
-  apiOptions: Parameters<typeof serveApi>[0] = {},
-): Promise<Served> {
-  const v3 = openApi();
-  const node = createOneMemberNode();
-  const ui: UiOptions = {
-    node,
-    v3: v3.node,
-    methods: v3.api.methods,
-    metrics: v3.api.getMethodMetrics,
-    mayWrite: false,
-    reports: () => Promise.resolve(new Map()),
-    quotaBytes: Number.POSITIVE_INFINITY,
-    logger: createLogger("debug", () => undefined),
-    ...options,
-  };
-  const { url, api } = await serveApi({ ui, ...apiOptions }, node);
-  return {
-    url,
-    api,
-    v3,
-    node,
-    get: async (path, headers = {}) => {
-      const response = await fetch(url + path, { headers: { Accept: "text/html", ...headers } });
-      const text = await response.text();
-      return [response.status, /<h1>([^<]*)/.exec(text)?.[1] ?? "", text];
-    },
-    post: (path, fields, headers = { Origin: url }) =>
-      fetch(url + path, {
-        method: "POST",
-        redirect: "manual",
-        headers,
-        body: new URLSearchParams(fields),
-      }),
-  };
-}
+import { enableAuth, getValue } from "#test/unit/node/api/v3/support/open.ts";
+import { extractRows, putKey, serveUi } from "./support/serve-ui.ts";
 
 const root = { name: "root", password: "r" };
 
@@ -95,16 +36,6 @@ test("the status page's headline reports health, unreachable members, alarms and
   expect((await get("/ui/"))[2]).toContain('class="verdict bad"');
   expect((await get("/ui/keys"))[2]).toContain("<strong>No leader");
 });
-
-/** Returns the text of each list item. */
-function extractRows(page: string): string[] {
-  return (page.match(/<li\b.*?<\/li>/gs) ?? []).map((row) =>
-    row
-      .replaceAll(/(?:<[^>]*>|\s)+/g, " ")
-      .replaceAll("&quot;", '"')
-      .trim(),
-  );
-}
 
 test("a follower's status page shows each member's role, version and lag, or says that they are unknown", async () => {
   const reports = new Map<bigint, PeerReport>([
@@ -129,10 +60,6 @@ test("the database chart is drawn against the quota", async () => {
   const [, , page] = await (await serveUi({ quotaBytes: 2 ** 31 })).get("/ui/");
   expect(page).toMatch(/Database <b>[^<]+<\/b> of 2\.1 GB<.*?<polyline points="0\.0,39\.0/);
 });
-
-function putKey({ api }: Opened, key: string, value: string, lease = 0n): Promise<unknown> {
-  return callUnary(api, PUT, { key: Buffer.from(key), value: Buffer.from(value, "latin1"), lease });
-}
 
 test("a listing shows values, sizes, the key counts of folders, and leases with their remaining time", async () => {
   const { get, node, v3 } = await serveUi();
@@ -169,7 +96,7 @@ test("a key's page formats JSON, edits only the raw value, and dumps binary data
   const [, , formatted] = await get("/ui/keys?key=j");
   expect(formatted).toMatch(/href="\?key=j&amp;raw".*\n\[\n {2}1\.0,\n {2}2\n\]<\/pre>/);
   expect(formatted).not.toContain("<textarea");
-  expect((await get("/ui/keys?key=j&raw"))[2]).toContain("\n[1.0,2]</textarea>");
+  expect((await get("/ui/keys?key=j&edit=2"))[2]).toContain("\n[1.0,2]</textarea>");
   expect((await get("/ui/keys?key=b"))[2]).toMatch(/0000 {2}00 61 +\.a<.*Delete this key/s);
 });
 
@@ -181,7 +108,7 @@ test("pages stay small whatever the keys and values are, and paging reaches ever
     const [, , page] = await get(`/ui/keys${query}`);
     expect(page.length).toBeLessThan(35_000);
     rows.push(...extractRows(page));
-    query = /href="([^"]+)">Next page/.exec(page)?.[1]?.replace("&amp;", "&");
+    query = /href="([^"]+)">Next page/.exec(page)?.[1]?.replaceAll("&amp;", "&");
   }
   expect([rows.length, new Set(rows).size]).toEqual([60, 60]);
   for (const value of ['"'.repeat(1e6), `[${'"",'.repeat(3e5)}0]`, "\0".repeat(1e6)]) {
@@ -207,13 +134,13 @@ test("the key browser changes keys only if writes are enabled, and detects confl
 
   const open = await serveUi({ mayWrite: true });
   const saved = await open.post("/ui/keys", { key: "a/b", revision: "0", value: "1\r\n2" });
-  expect([saved.status, saved.headers.get("location")]).toEqual([303, "?key=a%2Fb"]);
+  expect([saved.status, saved.headers.get("location")]).toEqual([303, "?key=a%2Fb&saved=2"]);
   expect(await getValue(open.v3.api, "a/b")).toBe("1\n2");
   expect(await open.get("/ui/keys")).toEqual([200, "Keys", expect.stringContaining('href="?folder=a%2F"')]);
 
   // Another client has created the key in the meantime, and its value must not be overwritten.
   const late = await open.post("/ui/keys", { key: "a/b", revision: "0", value: "3" });
-  expect([late.status, await late.text()]).toEqual([409, expect.stringContaining("Another client changed")]);
+  expect([late.status, await late.text()]).toEqual([409, expect.stringContaining("exists already")]);
   expect(await getValue(open.v3.api, "a/b")).toBe("1\n2");
   const revision = String(open.v3.node.machine.kv.revision);
   expect((await open.post("/ui/keys", { key: "a/b", revision, delete: "yes" })).status).toBe(303);
@@ -255,12 +182,10 @@ test("with auth enabled, the key browser requires sign-in and enforces the user'
   expect((await post("/ui/keys", { key: "a1", revision: "0", value: "1" }, alice)).status).toBe(303);
   const [, , own] = await get("/ui/keys?folder=a", alice);
   expect(own).toContain('href="?key=a1"');
-  expect(own).toContain(">1 key<");
-  expect((await get("/ui/keys?folder=a&from=0", alice))[0]).toBe(403);
-  const [status, title, text] = await get("/ui/keys", alice);
+  expect(own).toContain(">1 key that you may read<");
+  const [status, title, text] = await get("/ui/keys?key=b", alice);
   expect([status, title]).toEqual([403, "Permission denied"]);
-  expect(text).toContain("alice has no role");
-  expect(text).toContain('href="?folder=a"');
+  expect(text).toContain("None of your roles");
   expect((await post("/ui/keys", { key: "b", revision: "0", value: "1" }, alice)).status).toBe(403);
   expect((await get("/ui/keys", await signIn(root.name, root.password)))[1]).toBe("Keys");
 
