@@ -67,6 +67,7 @@ export type RejectionCode =
   | "permanent_limit"
   // a member's deletion
   | "member_unknown"
+  | "member_moved"
   | "sealed"
   /** A v3 member is waiting and would not notice the deletion. */
   | "waited_for"

@@ -41,7 +41,7 @@ export function handleError(services: HttpServices, pages: BrowserPages): ErrorH
     const rejection = toV2Rejection(services, c, error);
     const { reason, status, message, headers } = rejection;
     const format = c.get("errorFormat") ?? (isEtcdPath(c.req.path) ? "etcd" : "text");
-    if (format === "page") return pages.serveError(c, rejection);
+    if (format === "page" || (isFormPath(c.req.path) && wantsPage(c))) return pages.serveError(c, rejection);
     if (format === "text") return plainTextError(status, message, headers);
     const isFailure = reason === "unavailable";
     // The error carries its token's index. If the token cannot be read, the lowest index is still safe.
@@ -61,6 +61,10 @@ async function readTokenIndex(c: HttpContext): Promise<number | undefined> {
 
 function isEtcdPath(path: string): boolean {
   return isTokenPath(path) && !isEditPath(path);
+}
+
+function isFormPath(path: string): boolean {
+  return path === "/new" || isEditPath(path);
 }
 
 /** Only the owner of a DNS token requests `/TOKEN/members` and `/TOKEN/members/NAME`. */

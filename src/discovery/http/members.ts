@@ -3,14 +3,17 @@
  * token's page. An edit only changes DNS, so each response says which `etcdctl` steps go with it (edit-steps.ts).
  * ../rules/dns-token.ts has the rules.
  */
+
 import { Hono } from "hono";
 import * as v from "valibot";
 import type { ListChange, MemberChange } from "#discovery-api/messages/token-status.ts";
-import { RefusedError } from "#lib/errors.ts";
+import { hasCode, RefusedError } from "#lib/errors.ts";
+import { seeOther } from "#net/web/components.ts";
+import { getRelativeRoot } from "#net/web/page.ts";
 import type { RequestCredentials } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
-import type { Token } from "../rules/cluster.ts";
-import { requireEditable } from "../rules/dns-token.ts";
+import type { DnsCluster, Token } from "../rules/cluster.ts";
+import { compareWithShown, requireEditable } from "../rules/dns-token.ts";
 import type { Caller, MemberEdit } from "../rules/requests.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import type { BrowserPages } from "./browser/pages.ts";
@@ -30,10 +33,12 @@ import { admitEdit, respondToEdit } from "./owner-edits.ts";
 import {
   getAllParameters,
   getFormParameters,
+  getQueryParameters,
   ParameterError,
   parseParameters,
   requireDecodedPath,
 } from "./parameters.ts";
+import { requireLive } from "./token.ts";
 
 const EXPECTED_URL = "give the member's peer URL, such as url=http://10.0.1.13:2380";
 
@@ -48,14 +53,8 @@ export const EDIT_PARAMETERS = v.object({
 /** These routes also match open and signed tokens, so that their owners learn why those cannot be edited. */
 export function dnsMemberRoutes(services: HttpServices, pages: BrowserPages): App {
   return new Hono<HttpEnv>()
-    .post("/", async (c) => {
-      try {
-        return await pages.serveEditResult(c, await applyForm(services, c));
-      } catch (error) {
-        if (!wantsPage(c)) throw error;
-        return pages.serveEditResult(c, toV2Rejection(services, c, error));
-      }
-    })
+    .post("/", (c) => serveForm(services, c, pages))
+    .get("/", (c, next) => (wantsPage(c) ? serveFormResult(services, c, pages) : next()))
     .put("/", async (c) => respondToEdit(c, await replaceList(services, c)))
     .all(allowOnly("PUT, POST"))
     .on(["PUT", "DELETE"], "/:name", async (c) => {
@@ -69,18 +68,53 @@ export function dnsMemberRoutes(services: HttpServices, pages: BrowserPages): Ap
 }
 
 /** The forms on the token's page need their own route, because a form cannot send PUT or DELETE. */
-function applyForm(services: HttpServices, c: HttpContext): Promise<MemberChange> {
+async function serveForm(services: HttpServices, c: HttpContext, pages: BrowserPages): Promise<Response> {
+  const form = getFormParameters(c);
+  try {
+    const { name } = await applyForm(services, c, form);
+    // The result has an address of its own, so that a reload does not repeat the edit after somebody has reverted it.
+    const query = new URLSearchParams({ name, from: form.get("from") ?? "" });
+    return seeOther(`${getRelativeRoot(c.req.url)}${c.get("token")}/members?${query.toString()}`);
+  } catch (error) {
+    if (!wantsPage(c)) throw error;
+    // The error shows the other edit, so the next attempt may replace it.
+    if (hasCode(error, "member_moved")) {
+      const { members } = await findDnsCluster(c);
+      form.set("from", members.find(({ name }) => name === form.get("name"))?.peerUrl ?? "");
+    }
+    return pages.serveEditFailure(c, form, toV2Rejection(services, c, error));
+  }
+}
+
+async function serveFormResult(
+  services: HttpServices,
+  c: HttpContext,
+  pages: BrowserPages,
+): Promise<Response> {
+  c.set("token", c.req.param("token") as Token);
+  const query = getQueryParameters(c);
+  const cluster = await findDnsCluster(c);
+  const edited = compareWithShown(cluster, query.get("name") ?? "", query.get("from") ?? "");
+  if (edited === undefined) return seeOther(getRelativeRoot(c.req.url) + cluster.token);
+  const warnings = listTokenWarnings(services.discovery.rules, cluster);
+  return pages.serveEditResult(c, { ...describeChange(services, cluster, edited), warnings });
+}
+
+async function findDnsCluster(c: HttpContext): Promise<DnsCluster> {
+  return requireEditable(requireLive(await c.get("findToken")(c.get("token"))).cluster);
+}
+
+function applyForm(services: HttpServices, c: HttpContext, form: URLSearchParams): Promise<MemberChange> {
   if (mayBeFromOtherSite(services, c))
     throw new RefusedError("bad_parameter", "another website cannot edit a token", {
       advice: "use the token's own page",
     });
-  const form = getFormParameters(c);
   if (form.has("member"))
     throw new RefusedError("bad_parameter", "the list of members was sent with POST", {
       advice: "send it with PUT, as in `curl -X PUT`",
     });
   const peerUrl = form.has("remove") ? undefined : parseUrl(form);
-  const edit = { name: form.get("name") ?? "", peerUrl, isNew: form.has("add") };
+  const edit = { name: form.get("name") ?? "", peerUrl, shownUrl: form.get("from") ?? undefined };
   const credentials = { ...c.get("credentials"), key: parseKeyField(form.get("key")) || undefined };
   return applyEdit(services, c, credentials, edit);
 }

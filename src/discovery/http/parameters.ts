@@ -11,7 +11,7 @@ import { truncate } from "#lib/truncate.ts";
 import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#net/web/parse-form.ts";
 import { TOKEN_SETTINGS, type TokenSettings, toParameterName } from "../rules/settings.ts";
 import { getBodyText } from "./admit.ts";
-import type { HttpContext } from "./context.ts";
+import { type HttpContext, wantsPage } from "./context.ts";
 import { decodePath } from "./paths.ts";
 import { V2Rejection } from "./responses.ts";
 
@@ -46,7 +46,7 @@ export function getQueryParameters(c: HttpContext): URLSearchParams {
 }
 
 /**
- * Returns the parameters in the body.
+ * Returns the parameters in the body. Each line of a page's form is trimmed, because a browser hides outer spaces.
  * @throws V2Rejection invalidForm for a compressed, malformed or non-form body.
  */
 export function getFormParameters(c: HttpContext): URLSearchParams {
@@ -59,7 +59,17 @@ export function getFormParameters(c: HttpContext): URLSearchParams {
   if (type.split(";", 1)[0]?.trim().toLowerCase() !== FORM_TYPE)
     rejectForm(`the body is ${quote(type)}; send a form: ${FORM_TYPE}`);
   if (BROKEN_ESCAPE.test(text)) rejectForm("the body has a % that is not followed by two hex digits");
-  return splitFields(text);
+  const fields = splitFields(text);
+  return c.req.method === "POST" && wantsPage(c) ? trimFields(fields) : fields;
+}
+
+export function trimFields(fields: URLSearchParams): URLSearchParams {
+  const trimLines = (text: string): string =>
+    text
+      .split("\n")
+      .map((line) => line.trim())
+      .join("\n");
+  return new URLSearchParams([...fields].map(([name, text]): [string, string] => [name, trimLines(text)]));
 }
 
 /** Returns the parameters of the body and the query. The body takes precedence. */

@@ -73,3 +73,6 @@ export const EXTENSION = duration("time to add to the token's lifetime", "7d", 1
 export function withoutDefault<T>(flag: Flag<T>): Flag<T | undefined> {
   return { ...flag, fallback: undefined, shown: "" };
 }
+
+/** The time at which, or about which, a page of the console has told its visitor something. */
+export const TIME = withoutDefault(integer("milliseconds since 1970", 0, 0, Number.MAX_SAFE_INTEGER));

@@ -78,11 +78,13 @@ export function describeNeed({ clusterTtlMs }: Rules, cluster: TokenCluster): st
 
 /**
  * Postpones a token's expiry by `byMs`, and returns a token that never expires as it is. Uses no index.
+ * @param from The expiry to which the time is added, so that a repeated request adds nothing. By default the present one.
  * @throws RefusedError bad_extension.
  */
-export function extendCluster(cluster: TokenCluster, byMs: number, now: number): TokenCluster {
+export function extendCluster(cluster: TokenCluster, byMs: number, now: number, from?: number): TokenCluster {
   if (cluster.kind === "dns" || cluster.expiresAt === undefined) return cluster;
-  const expiresAt = cluster.expiresAt + Math.round(byMs);
+  const expiresAt = (from ?? cluster.expiresAt) + Math.round(byMs);
+  if (expiresAt <= cluster.expiresAt) return cluster;
   if (expiresAt - now > LIFETIME_MS_MAX)
     rejectRequest(
       "bad_extension",

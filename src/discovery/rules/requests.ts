@@ -11,8 +11,11 @@ export type ListedMember = Pick<DnsMember, "name" | "peerUrl">;
 export interface MemberEdit {
   readonly name: string;
   readonly peerUrl: string | undefined;
-  /** Rejects a name that is already listed, instead of moving that member. */
-  readonly isNew?: boolean;
+  /**
+   * The member's URL on the page from which a form was sent, or an empty string for a new member. Such an edit succeeds
+   * without a change if it has been made already, and fails if somebody else has edited that member.
+   */
+  readonly shownUrl?: string | undefined;
 }
 
 /** Replaces all members of a DNS token. */

@@ -1,4 +1,4 @@
-/** The console's search, in which every word must occur in a token's hash, its fields or its members' names. */
+/** The console's search, in which every word must occur in a token's hash, its fields, its members' names or their peer URLs. */
 import type { TokenCluster } from "./cluster.ts";
 import { listCurrentMembers } from "./current-members.ts";
 import { hashToken } from "./hash-token.ts";
@@ -19,7 +19,22 @@ export function parseSearch(search: string): readonly string[] {
 export function hasWords(cluster: TokenCluster, words: readonly string[]): boolean {
   if (words.length === 0) return true;
   const text = buildSearchText(cluster);
-  return words.every((word) => text.includes(word));
+  return words.every(
+    (word) => text.includes(word) || listUnindexedTexts(cluster).some((it) => it.includes(word)),
+  );
+}
+
+/**
+ * Returns the texts that SQLite finds in the record itself, so that rows of earlier releases need no new search text. A
+ * field's word has spaces, and must not match them.
+ */
+function listUnindexedTexts(cluster: TokenCluster): string[] {
+  const observed = cluster.kind === "signed" ? [] : (cluster.observation?.members ?? []);
+  const members = [...listCurrentMembers(cluster), ...observed];
+  const name = cluster.kind === "open" && cluster.isCustom ? [cluster.token] : [];
+  return [...name, ...members.flatMap((it) => [it.name.slice(0, NAME_LENGTH_MAX), ...it.peerUrls])].map(
+    (it) => it.toLowerCase().replaceAll(" ", "_"),
+  );
 }
 
 /** Returns a lower-case text such as `HASH label:staging from:10.0.0.1 member:infra0 `. */

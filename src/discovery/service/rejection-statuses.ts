@@ -38,6 +38,7 @@ const STATUSES = {
   storage_full: ["tooManyRequests", Code.resourceExhausted],
   share_used: ["tooManyRequests", Code.resourceExhausted],
   member_unknown: ["keyNotFound", Code.notFound],
+  member_moved: ["conflict", Code.failedPrecondition],
   sealed: ["readOnly", Code.failedPrecondition],
   waited_for: ["readOnly", Code.failedPrecondition],
   too_many_removals: ["readOnly", Code.failedPrecondition],

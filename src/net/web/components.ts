@@ -102,3 +102,10 @@ export function seeOther(location: string, cookie?: string): Response {
 export function signOutForm(user: string, action: string): Markup {
   return html`<form method="post" action="${action}">${user} <button class="plain">Sign out</button></form>`;
 }
+
+export function hiddenFields(
+  fields: Iterable<readonly [name: string, value: string | number | undefined]>,
+): Markup {
+  const present = [...fields].filter(([, value]) => value !== undefined);
+  return html`${present.map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`)}`;
+}

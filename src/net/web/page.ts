@@ -118,9 +118,15 @@ export function notFoundPage(root: string): PageContent {
   };
 }
 
-export function errorPage(status: number, message: string, root: string): PageContent {
+/** @param isForm Whether the request was a form. Every form is safe to send again. */
+export function errorPage(status: number, message: string, root: string, isForm = false): PageContent {
   const title = status >= 500 ? "Request failed" : "Request rejected";
-  return { title, main: html`${verdict("bad", title, formatMessageHtml(message))}<p>${homeLink(root)}</p>` };
+  const isTransient = status >= 500 || status === 429;
+  const retry = html`<p>To send the form again with what you have entered, reload this page. Nothing is done twice.</p>`;
+  return {
+    title,
+    main: html`${verdict("bad", title, formatMessageHtml(message))}${isForm && isTransient ? retry : ""}<p>${homeLink(root)}</p>`,
+  };
 }
 
 function homeLink(root: string): Markup {

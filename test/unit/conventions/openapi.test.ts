@@ -7,6 +7,7 @@ import { openHarness } from "../discovery/http/harness.ts";
 const operations = Object.values(OPERATIONS).flat();
 
 const PAGE_FORM = "POST /{token}/members";
+const FORM_RESULT = "GET /{token}/members";
 
 /** These routes only reject a request, serve a page's form, or list etcd's hidden directory. */
 const UNDESCRIBED = [
@@ -28,7 +29,7 @@ test("the routes are exactly the operations and pages in scripts/reference/opena
     .map(({ method, path }) => `${method} ${path.replaceAll(/\/:(\w+)[^/]*/g, "/{$1}")}`)
     .map((route) => route.replace("ALL /admin/*", "GET /admin/*"))
     .filter((route) => !route.startsWith("ALL "));
-  expect(new Set(real)).toEqual(new Set([...described, ...UNDESCRIBED]));
+  expect(new Set(real)).toEqual(new Set([...described, FORM_RESULT, ...UNDESCRIBED]));
 });
 
 test("a route for all methods serves none that is missing from /openapi.json", async () => {

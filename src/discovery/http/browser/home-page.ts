@@ -1,6 +1,7 @@
 /** The pages with the forms that create a token: the home page and the page for a missing token. */
 
 import { html } from "hono/html";
+import { nanoid } from "nanoid";
 import type { ServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Tombstone } from "#discovery/rules/cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
@@ -11,6 +12,7 @@ import {
   copyable,
   formatMessageHtml,
   guideLinks,
+  hiddenFields,
   type Markup,
   verdict,
 } from "#net/web/components.ts";
@@ -22,11 +24,17 @@ import { formatNewTokenCommand, HEADERS_FILE } from "./shell-commands.ts";
 import { isLocalService } from "./start-commands.ts";
 import { formatExactDuration, renderDate } from "./time-text.ts";
 
-export interface RejectedForm {
+export interface FilledForm {
   readonly input: URLSearchParams;
-  readonly message: string;
-  readonly error: unknown;
+  /** Why the form was rejected. Without it, the form only waits for its confirmation. */
+  readonly message?: string;
+  readonly error?: unknown;
 }
+
+/** The hidden field by which the service recognizes a form that is sent twice. */
+export const FORM_ID_FIELD = "form-id";
+/** The parameters of `/new` that have no field. A link may set them, and they must survive a correction. */
+const CARRIED_PARAMETERS = ["srv-name", "follow", "owner-key"];
 
 /** A cluster starts from its size, with an open token, or from its members, with a DNS token. */
 export type StartFrom = "size" | "members";
@@ -60,13 +68,13 @@ export function renderHomePage(
   base: string,
   root: string,
   from: StartFrom,
-  rejected?: RejectedForm,
+  filled?: FilledForm,
 ): PageContent {
   const title = "Start an etcd cluster";
   return {
-    title: rejected === undefined ? title : "Token not created",
+    title: filled?.message === undefined ? title : "Token not created",
     main: html`<h1>${title}</h1>
-${renderTokenForm(root, options, from, rejected)}
+${renderTokenForm(root, options, from, filled)}
 <section aria-labelledby="shell">
 <h2 id="shell">Or use a shell</h2>
 ${renderShellCommand(options, base, from)}
@@ -128,17 +136,13 @@ function describeEnd({ isEvicted, reason }: Tombstone): string {
   return reason === "expired" ? "expired" : "was deleted";
 }
 
-function renderTokenForm(
-  root: string,
-  options: ServeOptions,
-  from: StartFrom,
-  rejected?: RejectedForm,
-): Markup {
+function renderTokenForm(root: string, options: ServeOptions, from: StartFrom, filled?: FilledForm): Markup {
   const settings = listSettingFields(options);
   const settingNames = [...settings.map(({ name }) => name), "client-scheme"];
   const shown = [from === "size" ? "size" : "member", "key", ...settingNames];
-  const isInline = shown.includes(findInvalidField(rejected) ?? "");
-  const hasSettings = settingNames.some((name) => rejected?.input.get(name));
+  const isInline = shown.includes(findInvalidField(filled) ?? "");
+  const hasSettings = settingNames.some((name) => filled?.input.get(name));
+  const carried = [...(filled?.input ?? [])].filter(([name]) => CARRIED_PARAMETERS.includes(name));
   const renderChoice = (choice: StartFrom, text: string): Markup =>
     html`<a href="${root || "./"}?by=${choice}"${choice === from ? html` aria-current="true"` : ""}><b>By its ${choice}</b> ${text}</a>`;
   return html`<nav class="guides" aria-label="Ways to start a cluster">
@@ -146,50 +150,51 @@ ${renderChoice("size", "You do not know the addresses yet. Each member registers
 ${renderChoice("members", "You know the addresses. The members find each other in DNS SRV records.")}
 </nav>
 <form method="post" action="${root}new" class="card">
-${rejected === undefined || isInline ? "" : banner("bad", "Token not created", formatMessageHtml(rejected.message))}
-${from === "size" ? renderSizeField(options, rejected) : renderMembersField(options, rejected)}
-${options.access.newKeyFile ? renderKeyField(rejected) : ""}
+${hiddenFields([[FORM_ID_FIELD, filled?.input.get(FORM_ID_FIELD) || nanoid()], ...carried])}
+${filled?.message === undefined || isInline ? "" : banner("bad", "Token not created", formatMessageHtml(filled.message))}
+${from === "size" ? renderSizeField(options, filled) : renderMembersField(options, filled)}
+${options.access.newKeyFile ? renderKeyField(filled) : ""}
 <details class="fields"${hasSettings ? html` open` : ""}>
 <summary>More options</summary>
-${settings.map((field) => renderSettingField(field, rejected))}
-${renderClientSchemeField(rejected)}
+${settings.map((field) => renderSettingField(field, filled))}
+${renderClientSchemeField(filled)}
 </details>
 <button>Create token</button>
 </form>`;
 }
 
-function renderSizeField({ maxSize }: ServeOptions, rejected: RejectedForm | undefined): Markup {
-  const given = Number(rejected?.input.get("size"));
+function renderSizeField({ maxSize }: ServeOptions, filled: FilledForm | undefined): Markup {
+  const given = Number(filled?.input.get("size"));
   const chosen =
     Number.isInteger(given) && given >= 1 && given <= maxSize ? given : Math.min(USUAL_SIZE, maxSize);
   const sizes = [...new Set([...SIZES, chosen])].filter((size) => size <= maxSize).toSorted((a, b) => a - b);
   return html`<fieldset class="sizes"><legend>Number of members</legend>${sizes.map((size) => {
     const failures = size - getQuorum(size);
     return html`<label><input type="radio" name="size" value="${size}"${size === chosen ? html` checked` : ""}> <b>${size}</b> <span>${failures === 0 ? "For testing" : `${failures} can fail`}</span></label>`;
-  })}</fieldset>${renderFieldError("size", rejected)}`;
+  })}</fieldset>${renderFieldError("size", filled)}`;
 }
 
 /**
  * Renders the field for an access key. The key is never filled in again after an error. The hidden user name is there
  * for password managers, which expect one.
  */
-function renderKeyField(rejected: RejectedForm | undefined): Markup {
+function renderKeyField(filled: FilledForm | undefined): Markup {
   return html`<div class="fields">
 <input autocomplete="username" value="quorate" hidden>
 <label>Key <span>The operator of this service gives each team a key.</span>
-<input name="key" type="password" autocomplete="current-password" required${renderInvalidAttributes("key", rejected)}></label>
-${renderFieldError("key", rejected)}
+<input name="key" type="password" autocomplete="current-password" required${renderInvalidAttributes("key", filled)}></label>
+${renderFieldError("key", filled)}
 </div>`;
 }
 
-function renderMembersField({ listenDns }: ServeOptions, rejected: RejectedForm | undefined): Markup {
-  const given = rejected?.input.getAll("member").join("\n") ?? "";
+function renderMembersField({ listenDns }: ServeOptions, filled: FilledForm | undefined): Markup {
+  const given = filled?.input.getAll("member").join("\n") ?? "";
   const example = listExampleMembers(USUAL_SIZE, false).map(formatListedMember).join("\n");
   return html`<div class="fields">
 ${listenDns.length === 0 ? html`<p>${DNS_IS_OFF}</p>` : ""}
 <label>Members <span>One per line, as <code>NAME=PEER_URL</code>. You can change the list later, and the token never expires.</span>
-<textarea name="member" rows="4" required autocapitalize="off" spellcheck="false" placeholder="${example}"${renderInvalidAttributes("member", rejected)}>${given}</textarea></label>
-${renderFieldError("member", rejected)}
+<textarea name="member" rows="4" required autocapitalize="off" spellcheck="false" placeholder="${example}"${renderInvalidAttributes("member", filled)}>${given}</textarea></label>
+${renderFieldError("member", filled)}
 </div>`;
 }
 
@@ -220,35 +225,35 @@ function listSettingFields({ dnsAllowedDomains, dnsClientPort }: ServeOptions): 
 
 function renderSettingField(
   { name, label, hint, placeholder }: SettingField,
-  rejected: RejectedForm | undefined,
+  filled: FilledForm | undefined,
 ): Markup {
   return html`<label>${label} <span>${hint}</span>
-<input name="${name}" value="${rejected?.input.get(name) ?? ""}" placeholder="${placeholder}" autocapitalize="off" spellcheck="false"${renderInvalidAttributes(name, rejected)}></label>
-${renderFieldError(name, rejected)}`;
+<input name="${name}" value="${filled?.input.get(name) ?? ""}" placeholder="${placeholder}" autocapitalize="off" spellcheck="false"${renderInvalidAttributes(name, filled)}></label>
+${renderFieldError(name, filled)}`;
 }
 
-function renderClientSchemeField(rejected: RejectedForm | undefined): Markup {
-  const given = rejected?.input.get("client-scheme");
+function renderClientSchemeField(filled: FilledForm | undefined): Markup {
+  const given = filled?.input.get("client-scheme");
   return html`<label>Client scheme <span>Choose one if clients use TLS and peers do not, or the reverse.</span>
-<select name="client-scheme"${renderInvalidAttributes("client-scheme", rejected)}><option value="">Same as the peer URLs</option>${["http", "https"].map((scheme) => html`<option${scheme === given ? html` selected` : ""}>${scheme}</option>`)}</select></label>
-${renderFieldError("client-scheme", rejected)}`;
+<select name="client-scheme"${renderInvalidAttributes("client-scheme", filled)}><option value="">Same as the peer URLs</option>${["http", "https"].map((scheme) => html`<option${scheme === given ? html` selected` : ""}>${scheme}</option>`)}</select></label>
+${renderFieldError("client-scheme", filled)}`;
 }
 
-function renderInvalidAttributes(field: Field, rejected: RejectedForm | undefined): Markup | "" {
-  return findInvalidField(rejected) === field
+function renderInvalidAttributes(field: Field, filled: FilledForm | undefined): Markup | "" {
+  return findInvalidField(filled) === field
     ? html` aria-invalid="true" aria-describedby="error" autofocus`
     : "";
 }
 
-function findInvalidField(rejected: RejectedForm | undefined): Field | undefined {
-  const error = rejected?.error;
+function findInvalidField(filled: FilledForm | undefined): Field | undefined {
+  const error = filled?.error;
   if (error instanceof ParameterError) return FIELDS.find((field) => field === error.parameter);
   return error instanceof RefusedError ? FIELD_BY_CODE[error.code] : undefined;
 }
 
-function renderFieldError(field: Field, rejected: RejectedForm | undefined): Markup | "" {
-  if (rejected === undefined || findInvalidField(rejected) !== field) return "";
-  return html`<p class="error" id="error" role="alert">${formatMessageHtml(rejected.message)}</p>`;
+function renderFieldError(field: Field, filled: FilledForm | undefined): Markup | "" {
+  if (filled?.message === undefined || findInvalidField(filled) !== field) return "";
+  return html`<p class="error" id="error" role="alert">${formatMessageHtml(filled.message)}</p>`;
 }
 
 /**

@@ -3,7 +3,7 @@ import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import type { MemberChange } from "#discovery-api/messages/token-status.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
-import { formatMessageHtml, type Markup, verdict } from "#net/web/components.ts";
+import { formatMessageHtml, hiddenFields, type Markup, verdict } from "#net/web/components.ts";
 import type { PageContent } from "#net/web/page.ts";
 import { getPeerScheme } from "./planned-members.ts";
 import type { CommandContext } from "./start-commands.ts";
@@ -14,14 +14,17 @@ export interface FormContext extends CommandContext {
   readonly root: string;
 }
 
+type Verb = "Add" | "Move" | "Remove";
+
 interface EditForm {
   /** Unique on the page and stable, so that a live update leaves the form open, with what its user has typed. */
   readonly id: string;
-  readonly verb: "Add" | "Move" | "Remove";
-  readonly subject: string;
+  readonly verb: Verb;
   /** The steps in the cluster that come before the edit. The page with the result gives the later ones. */
   readonly before: Markup;
-  readonly fields: Markup;
+  /** The member's name and its present URL, which are empty for a new member. */
+  readonly name: string;
+  readonly from: string;
 }
 
 /**
@@ -33,63 +36,95 @@ export function renderAddForm(context: FormContext): Markup {
   return renderEditForm(context, {
     id: "add",
     verb: "Add",
-    subject: "a member",
+    name: "",
+    from: "",
     before: html`<p>First run <code>etcdctl member add NAME --learner --peer-urls URL</code> with the peer URL that you enter below.</p>
 <p>But if <code>etcdctl member list</code> shows peer URLs in this token&rsquo;s domain, use this URL instead: <code>${getPeerScheme(cluster)}://NAME.${domain}:PORT</code></p>`,
-    fields: html`<input type="hidden" name="add"><label>Name <input name="name" required autofocus autocapitalize="off" spellcheck="false"></label>${renderUrlField(cluster)}`,
   });
 }
 
 /** Renders the buttons of a member's row, each with its form. */
-export function renderMemberForms(context: FormContext, { id, name }: ReportedMember): Markup {
-  const nameField = html`<input type="hidden" name="name" value="${name}">`;
+export function renderMemberForms(
+  context: FormContext,
+  { id, name, peerUrls: [from = ""] }: ReportedMember,
+): Markup {
   const move = renderEditForm(context, {
     id: `move-${id}`,
     verb: "Move",
-    subject: name,
+    name,
+    from,
     before: html`<p>First stop the member, and move its data to the new machine.</p>`,
-    fields: html`${nameField}${renderUrlField(context.cluster)}`,
   });
   const remove = renderEditForm(context, {
     id: `remove-${id}`,
     verb: "Remove",
-    subject: name,
+    name,
+    from,
     before: html`<p>First run <code>etcdctl member remove ID</code> and stop the member, because the others cannot reach it without its name.</p>`,
-    fields: html`${nameField}<input type="hidden" name="remove">`,
   });
   // A token's last member cannot be removed.
   return html`<div class="edits">${move}${context.cluster.members.length > 1 ? remove : ""}</div>`;
 }
 
-function renderUrlField(cluster: TokenCluster): Markup {
-  return html`<label>Peer URL <span>With the new machine&rsquo;s IP address.</span>
-<input name="url" required autofocus placeholder="${getPeerScheme(cluster)}://10.0.1.13:2380" autocapitalize="off" spellcheck="false"></label>`;
-}
-
 /** The form is a popover, which opens and closes without JavaScript. */
 function renderEditForm(
   { cluster, root, isProtected }: FormContext,
-  { id, verb, subject, before, fields }: EditForm,
+  { id, verb, name, from, before }: EditForm,
 ): Markup {
-  const title = `${verb} ${subject}`;
-  const key = isProtected
-    ? html`<label>Owner key <input name="key" type="password" autocomplete="off" required></label>`
-    : "";
+  const title = `${verb} ${name || "a member"}`;
+  const input = new URLSearchParams({ name, from, ...(isProtected && { key: "" }) });
+  const cancel = html`<button type="button" class="secondary" popovertarget="${id}">Cancel</button>`;
   return html`<button class="secondary" popovertarget="${id}" aria-label="${title}">${verb === "Add" ? title : verb}</button><dialog popover id="${id}" class="card" aria-label="${title}"><h3>${title}</h3>
 <p class="hint">This only changes DNS. Do not use it while the cluster is forming.</p>${before}
-<form method="post" action="${root}${cluster.token}/members"><div class="fields">${fields}${key}</div>
-<div class="actions"><button type="button" class="secondary" popovertarget="${id}">Cancel</button><button${verb === "Remove" ? html` class="danger"` : ""}>${verb} member</button></div></form></dialog>`;
+${renderForm(root + cluster.token, verb, input, cancel, getPeerScheme(cluster))}</dialog>`;
+}
+
+/** @param input The values of the fields. An owner key is asked for if it has one, but is never filled in. */
+function renderForm(
+  tokenLink: string,
+  verb: Verb,
+  input: URLSearchParams,
+  cancel: Markup,
+  scheme = "http",
+): Markup {
+  const name = input.get("name") ?? "";
+  const fields = [
+    hiddenFields([["from", input.get("from") ?? ""]]),
+    verb === "Add"
+      ? html`<label>Name <input name="name" value="${name}" required autofocus autocapitalize="off" spellcheck="false"></label>`
+      : hiddenFields([["name", name]]),
+    verb === "Remove"
+      ? hiddenFields([["remove", ""]])
+      : html`<label>Peer URL <span>With the new machine&rsquo;s IP address.</span>
+<input name="url" value="${input.get("url") ?? ""}" required autofocus placeholder="${scheme}://10.0.1.13:2380" autocapitalize="off" spellcheck="false"></label>`,
+    input.has("key")
+      ? html`<label>Owner key <input name="key" type="password" autocomplete="off" required></label>`
+      : "",
+  ];
+  return html`<form method="post" action="${tokenLink}/members"><div class="fields">${fields}</div>
+<div class="actions">${cancel}<button${verb === "Remove" ? html` class="danger"` : ""}>${verb} member</button></div></form>`;
+}
+
+/** Shows the form again with what was typed. This needs nothing from the registry, which may be what has failed. */
+export function renderEditFailure(input: URLSearchParams, message: string, tokenLink: string): PageContent {
+  const title = "The edit failed";
+  const urlVerb = input.get("from") ? "Move" : "Add";
+  const verb = input.has("remove") ? "Remove" : urlVerb;
+  const form = renderForm(tokenLink, verb, input, html`<a href="${tokenLink}">Back to the token</a>`);
+  return {
+    title,
+    main: html`${verdict("bad", title, formatMessageHtml(message))}<div class="card retry"><h2>${verb} ${verb === "Add" ? "a member" : input.get("name")}</h2>${form}</div>`,
+  };
 }
 
 /** @param tokenLink The relative path to the token's page. */
-export function renderEditResult(result: MemberChange | Error, tokenLink: string): PageContent {
+export function renderEditResult(result: MemberChange, tokenLink: string): PageContent {
   const back = html`<p><a class="button" href="${tokenLink}">Back to the token</a></p>`;
-  if (result instanceof Error) {
-    const title = "The edit failed";
-    return { title, main: html`${verdict("bad", title, formatMessageHtml(result.message))}${back}` };
-  }
   const title = `Member ${result.name} ${result.change}`;
-  const detail = html`DNS ${result.change === "removed" ? "no longer lists" : "lists"} <code>${result.published_url}</code>.`;
+  const detail =
+    result.change === "removed"
+      ? "DNS no longer lists it."
+      : html`DNS lists <code>${result.published_url}</code>.`;
   const steps = result.steps.map((step) => html`<li>${renderStep(step)}</li>`);
   const warnings = (result.warnings ?? []).map((text) => html`<p>Warning: ${formatMessageHtml(text)}</p>`);
   const main = html`${verdict("good", title, detail)}${warnings}<ol id="steps">${steps}</ol>${back}`;

@@ -32,8 +32,8 @@ import { getDiscoveryUrl } from "../paths.ts";
 import type { V2Rejection } from "../responses.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
 import { renderClusterPage } from "./cluster-page.ts";
-import { type RejectedForm, renderHomePage, renderMissingTokenPage } from "./home-page.ts";
-import { renderEditResult } from "./member-forms.ts";
+import { type FilledForm, renderHomePage, renderMissingTokenPage } from "./home-page.ts";
+import { renderEditFailure, renderEditResult } from "./member-forms.ts";
 
 /** The maximum number of live pages per cluster, which bounds the work for one change. Beyond it, a page reconnects. */
 const CLUSTER_STREAMS_MAX = 200;
@@ -70,11 +70,11 @@ export class BrowserPages {
     services.discovery.tokens.onChange(({ token }) => this.#streams.notifyChange(token));
   }
 
-  async serveHome(c: HttpContext, status = 200, rejected?: RejectedForm): Promise<Response> {
+  async serveHome(c: HttpContext, status = 200, filled?: FilledForm): Promise<Response> {
     const { options, urls } = this.#services;
-    const hasMembers = rejected?.input.has("member") ?? getQueryParameters(c).get("by") === "members";
+    const hasMembers = filled?.input.has("member") ?? getQueryParameters(c).get("by") === "members";
     const from = hasMembers ? "members" : "size";
-    const content = renderHomePage(options, urls.getBaseUrl(c), getRelativeRoot(c.req.url), from, rejected);
+    const content = renderHomePage(options, urls.getBaseUrl(c), getRelativeRoot(c.req.url), from, filled);
     return this.#respond(c, withHealth(content, await this.#checkHealth()), { status });
   }
 
@@ -87,9 +87,14 @@ export class BrowserPages {
   }
 
   /** The redirect is relative, because the browser may use a different address than the members. */
-  serveCreated(c: HttpContext, token: Token, ownerKey: string | undefined): Response | Promise<Response> {
-    if (ownerKey === undefined) return seeOther(token);
-    return this.#respond(c, renderOwnerKeyPage(getRelativeRoot(c.req.url) + token, ownerKey));
+  serveCreated(
+    c: HttpContext,
+    token: Token,
+    ownerKey: string | undefined,
+    isRepeat: boolean,
+  ): Response | Promise<Response> {
+    if (ownerKey === undefined && !isRepeat) return seeOther(token);
+    return this.#respond(c, renderCreatedPage(getRelativeRoot(c.req.url), token, ownerKey, isRepeat));
   }
 
   /** Serves a cluster's page, or the reason why its token is missing. */
@@ -126,10 +131,17 @@ export class BrowserPages {
     });
   }
 
-  serveEditResult(c: HttpContext, result: MemberChange | V2Rejection): Promise<Response> {
-    const status = result instanceof Error ? result.status : 200;
+  serveEditResult(c: HttpContext, result: MemberChange): Promise<Response> {
+    return this.#respond(c, renderEditResult(result, getRelativeRoot(c.req.url) + c.get("token")));
+  }
+
+  serveEditFailure(
+    c: HttpContext,
+    input: URLSearchParams,
+    { status, message, headers }: V2Rejection,
+  ): Promise<Response> {
     const tokenLink = getRelativeRoot(c.req.url) + c.req.param("token");
-    return this.#respond(c, renderEditResult(result, tokenLink), { status });
+    return this.#respond(c, renderEditFailure(input, message, tokenLink), { status, headers });
   }
 
   serveNotFound(c: HttpContext): Promise<Response> {
@@ -141,7 +153,8 @@ export class BrowserPages {
   }
 
   serveError(c: HttpContext, { status, message, headers }: V2Rejection): Promise<Response> {
-    return this.#respond(c, errorPage(status, message, getRelativeRoot(c.req.url)), { status, headers });
+    const content = errorPage(status, message, getRelativeRoot(c.req.url), c.req.method === "POST");
+    return this.#respond(c, content, { status, headers });
   }
 
   #renderCluster(c: HttpContext, cluster: TokenCluster): PageContent {
@@ -190,20 +203,29 @@ function withHealth({ title, main }: PageContent, failure: string | undefined): 
 }
 
 /**
- * The page that shows a new token's owner key. The service keeps only a hash, so it cannot show the key again.
- * @param tokenLink The relative path to the token's page.
+ * The page for a new token with an owner key, of which the service keeps only a hash. A repeated form gets it too, because
+ * somebody who went back for a second token must not start two clusters with the first one.
  */
-function renderOwnerKeyPage(tokenLink: string, ownerKey: string): PageContent {
+function renderCreatedPage(
+  root: string,
+  token: Token,
+  ownerKey: string | undefined,
+  isRepeat: boolean,
+): PageContent {
   const title = "Token created";
-  return {
-    title,
-    main: html`${verdict("good", title, "Save the owner key now. It is shown only once.")}
-<section aria-labelledby="owner-key">
+  const detail = isRepeat ? "The form was sent more than once, and has created only one token." : "";
+  const keySection =
+    ownerKey &&
+    html`<section aria-labelledby="owner-key">
 <h2 id="owner-key">Owner key</h2>
 ${copyable(ownerKey, "Copy the owner key")}
 <p class="hint">You need it to delete the token or a registration, and to edit a DNS token. Members do not need it.</p>
-</section>
-<nav class="guides" aria-label="Next step"><a href="${tokenLink}"><b>Continue to the token</b> Its URL and the start commands</a></nav>`,
+</section>`;
+  const another = html`<a href="${root || "./"}"><b>Create another token</b> Each cluster needs its own</a>`;
+  return {
+    title,
+    main: html`${verdict("good", title, html`${detail} ${ownerKey && "Save the owner key now. The token’s page does not show it."}`)}${keySection}
+<nav class="guides" aria-label="Next step"><a href="${root + token}"><b>Continue to the token</b> Its URL and the start commands</a>${isRepeat ? another : ""}</nav>`,
   };
 }
 

@@ -6,12 +6,14 @@ import { csrf } from "hono/csrf";
 import { html } from "hono/html";
 import { HTTPException } from "hono/http-exception";
 import type { StoreStats } from "#discovery/registry/store.ts";
-import { EXTENSION } from "#discovery/rules/admin-parameters.ts";
+import { EXTENSION, TIME } from "#discovery/rules/admin-parameters.ts";
 import { getExpiry, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { isHashedLabel } from "#discovery/rules/domain-name.ts";
+import { isGuessable } from "#discovery/rules/guessable-key.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { extendCluster } from "#discovery/rules/lifetime.ts";
 import type { Discovery } from "#discovery/service/service.ts";
+import { hasCode } from "#lib/errors.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { banner, seeOther } from "#net/web/components.ts";
 import { errorPage, notFoundPage } from "#net/web/page.ts";
@@ -24,13 +26,7 @@ import {
   isOwnOrigin,
 } from "../context.ts";
 import { toV2Rejection } from "../error-response.ts";
-import {
-  defineFromFlags,
-  getAllParameters,
-  getFormParameters,
-  getQueryParameters,
-  parseParameters,
-} from "../parameters.ts";
+import { defineFromFlags, getAllParameters, getQueryParameters, parseParameters } from "../parameters.ts";
 import { decodePath, isTokenPath, KEYS_ROOT, parseUrlPath } from "../paths.ts";
 import { type AttentionResult, AttentionScan, SCAN_LIMITS } from "./attention-scan.ts";
 import { getRootPath, serveConsolePage } from "./layout.ts";
@@ -56,7 +52,7 @@ import {
 
 const PAGE_TOKENS = 25;
 const OVERVIEW_TOKENS = 5;
-const EXTEND_FORM = defineFromFlags({ by: EXTENSION });
+const EXTEND_FORM = defineFromFlags({ by: EXTENSION, from: TIME });
 
 /** Creates the console. Without `--admin-key` or a sign-in link, every path gets a 403 with instructions. */
 export function createConsole(services: HttpServices): App {
@@ -77,7 +73,7 @@ export function createConsole(services: HttpServices): App {
     async (c) => {
       const links = getLinks(c);
       const cluster = await links.find(getQueryParameters(c).get("id") ?? "", discovery);
-      if (cluster === undefined)
+      if (cluster === undefined || cluster === "gone")
         return serveConsolePage(c, renderTokenNotFoundPage(getRootPath(c)), { status: 404 });
       return respond(c, cluster, links.createId(cluster));
     };
@@ -122,36 +118,43 @@ export function createConsole(services: HttpServices): App {
     ["GET", "POST"],
     "/admin/extend",
     withToken(async (c, cluster, id) => {
-      const given = getAllParameters(c).get("by") ?? "";
-      const { by } = parseParameters(EXTEND_FORM, new URLSearchParams({ by: given }));
+      const given = getAllParameters(c);
+      given.delete("id");
+      const { by, from } = parseParameters(EXTEND_FORM, given);
       const now = discovery.systemNow();
-      if (c.req.method !== "POST")
-        return serveConsolePage(
-          c,
-          renderExtendPage(
-            cluster,
-            id,
-            now,
-            getRootPath(c),
-            given,
-            getExpiry(extendCluster(cluster, by, now)),
-          ),
-        );
-      await discovery.extend(cluster.token, by, c.get("caller"));
+      if (c.req.method !== "POST") {
+        const until = getExpiry(extendCluster(cluster, by, now, from));
+        return serveConsolePage(c, renderExtendPage(cluster, id, now, getRootPath(c), given, until));
+      }
+      await discovery.extend(cluster.token, by, c.get("caller"), from);
       return seeOther(`${getRootPath(c)}admin/token?id=${id}&extended`);
     }),
   );
-  app.on(
-    ["GET", "POST"],
+  app.get(
     "/admin/delete",
-    withToken(async (c, cluster, id) => {
-      if (c.req.method !== "POST")
-        return serveConsolePage(c, renderDeletePage(cluster, id, discovery.systemNow(), getRootPath(c)));
-      await discovery.deleteToken(cluster.token, c.get("caller"));
-      return seeOther(`${getRootPath(c)}admin/list?deleted`);
-    }),
+    withToken((c, cluster, id) =>
+      serveConsolePage(c, renderDeletePage(cluster, id, discovery.systemNow(), getRootPath(c))),
+    ),
   );
+  app.post("/admin/delete", (c) => handleDeletion(services, c, getLinks(c)));
   return app;
+}
+
+/** A token that is already gone counts as deleted, because the first of two clicks has usually done that. */
+async function handleDeletion(
+  { discovery }: HttpServices,
+  c: HttpContext,
+  links: TokenLinks,
+): Promise<Response> {
+  const cluster = await links.find(getQueryParameters(c).get("id") ?? "", discovery);
+  if (cluster === undefined)
+    return serveConsolePage(c, renderTokenNotFoundPage(getRootPath(c)), { status: 404 });
+  try {
+    if (cluster !== "gone") await discovery.deleteToken(cluster.token, c.get("caller"));
+  } catch (error) {
+    if (!hasCode(error, "token_deleted")) throw error;
+  }
+  return seeOther(`${getRootPath(c)}admin/list?deleted`);
 }
 
 /** Returns undefined while a front end over etcd is still counting, which can take a minute after its start. */
@@ -214,7 +217,7 @@ async function handleSearch(
   c: HttpContext,
   links: TokenLinks,
 ): Promise<Response> {
-  const query = readListQuery(getFormParameters(c));
+  const query = readListQuery(getAllParameters(c));
   const words: string[] = [];
   // Keep the secret of a pasted join URL out of the URL of the results page.
   const typed = hideUrlSecrets(query.search).match(/\S+/g) ?? [];
@@ -222,7 +225,7 @@ async function handleSearch(
     const [label = ""] = word.split(".");
     const named = isHashedLabel(label)
       ? (await discovery.tokens.findByLabel(label))?.token
-      : parsePastedToken(word);
+      : ((await findCustomToken(discovery, word)) ?? parsePastedToken(word));
     // Go straight to a single token: the index finds it at once, while a search for its hash reads the whole registry.
     const found = named !== undefined && typed.length === 1 ? await discovery.tokens.find(named) : undefined;
     if (found?.type === "live")
@@ -230,6 +233,16 @@ async function handleSearch(
     words.push(named === undefined ? word : hashToken(named));
   }
   return seeOther(getRootPath(c) + formatListPath({ ...query, search: words.join(" ") }));
+}
+
+/** Finds a custom token whose name is a secret. A plain word may also be a label, so it gets an ordinary search. */
+async function findCustomToken({ tokens }: Discovery, name: string): Promise<Token | undefined> {
+  if (isGuessable(name)) return undefined;
+  for (const folder of ["_etcd/registry/", "discovery/"]) {
+    const found = await tokens.find((folder + name) as Token);
+    if (found.type === "live") return found.cluster.token;
+  }
+  return undefined;
 }
 
 /** Returns the token in a discovery URL, or in a part of one. */
@@ -256,5 +269,5 @@ function serveErrorPage(services: HttpServices, c: HttpContext, error: Error): P
     error instanceof HTTPException
       ? { status: 403, message: "the request came from another site; use the console's own form" }
       : toV2Rejection(services, c, error);
-  return serveConsolePage(c, errorPage(status, message, getRootPath(c)), { status });
+  return serveConsolePage(c, errorPage(status, message, getRootPath(c), c.req.method === "POST"), { status });
 }

@@ -88,7 +88,7 @@ export function renderListPage(view: ListView): PageContent {
       ? "No token needs attention."
       : html`No token matches. <a href="${root}admin/list">Show all tokens</a>`;
   const main = html`${heading}${notice}
-<form class="finder" role="search" method="post" action="${root}admin/list"><input type="hidden" name="filter" value="${query.filter}"><label>Search by label, member, key name, address, domain, hash or URL<input type="search" name="search" value="${query.search}" maxlength="${SEARCH_LENGTH_MAX}" placeholder="payments key:team-a" autocomplete="off" autocapitalize="off" spellcheck="false"></label><button>Search</button></form>
+<form class="finder" role="search" method="post" action="${root}admin/list"><input type="hidden" name="filter" value="${query.filter}"><label>Search by label, member, address, key name, domain, hash, name or URL<input type="search" name="search" value="${query.search}" maxlength="${SEARCH_LENGTH_MAX}" placeholder="payments key:team-a" autocomplete="off" autocapitalize="off" spellcheck="false"></label><button>Search</button></form>
 <nav class="views" aria-label="Filters">${FILTERS.map(tab)}</nav>
 ${counts.all === undefined ? html`<p class="hint">This front end is still counting its tokens, so the filters have no numbers yet.</p>` : ""}
 ${clusters.length === 0 ? html`<p class="empty">${next === undefined ? nothing : "Nothing was found in this part of the registry. The next page continues."}</p>` : renderTable(view)}

@@ -1,7 +1,7 @@
 /** The page that lists the networks by their use of storage, and deletes their tokens in bulk after a preview. */
 
 import { html } from "hono/html";
-import { NETWORK_FILTERS, PURGE_FILTERS, withoutDefault } from "#discovery/rules/admin-parameters.ts";
+import { NETWORK_FILTERS, PURGE_FILTERS, TIME } from "#discovery/rules/admin-parameters.ts";
 import { PERMANENT_DELETION_RISK, UNLABELLED_PURGE_RISK } from "#discovery/rules/lifetime.ts";
 import type { PurgeQuery } from "#discovery/rules/purge.ts";
 import type { Caller } from "#discovery/rules/requests.ts";
@@ -15,13 +15,18 @@ import {
 } from "#discovery-api/messages/admin-api.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { getErrorMessage, hasCode } from "#lib/errors.ts";
-import { integer } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { banner, formatMessageHtml, type Markup, seeOther } from "#net/web/components.ts";
+import { banner, formatMessageHtml, hiddenFields, type Markup, seeOther } from "#net/web/components.ts";
 import { getRelativeRoot, type Page, type PageContent } from "#net/web/page.ts";
 import { formatShortDuration } from "../browser/time-text.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
-import { defineFromFlags, getFormParameters, getQueryParameters, parseParameters } from "../parameters.ts";
+import {
+  defineFromFlags,
+  getFormParameters,
+  getQueryParameters,
+  parseParameters,
+  trimFields,
+} from "../parameters.ts";
 
 const ROWS_MAX = 50;
 const INPUTS = [
@@ -35,7 +40,7 @@ const INPUTS = [
 const FIELDS = defineFromFlags({
   ...PURGE_FILTERS,
   ...NETWORK_FILTERS,
-  "previewed-at": withoutDefault(integer("time of the preview", 0, 0, Number.MAX_SAFE_INTEGER)),
+  "previewed-at": TIME,
 });
 
 /** A GET shows the list, or with `preview` what a purge would delete. A POST deletes it. */
@@ -49,7 +54,7 @@ export function serveNetworks(
       await purge(services, readQuery(services, getFormParameters(c)), c.get("caller"));
       return seeOther(`${path}?deleted`);
     }
-    const given = getQueryParameters(c);
+    const given = trimFields(getQueryParameters(c));
     const list = (notice: Markup | ""): PageContent =>
       renderList(services.discovery.storage.describe(ROWS_MAX), path, given, notice);
     if (!given.has("preview"))
@@ -175,15 +180,14 @@ function renderFields({
   includesProtected,
   previewedAt,
 }: PurgeQuery): Markup {
-  const fields = [
-    ...networks.map((network) => ["network", network]),
+  return hiddenFields([
+    ...networks.map((network) => ["network", network] as const),
     ["label", label],
     ["older-than", olderThanMs === undefined ? undefined : `${olderThanMs}ms`],
     ["newer-than", newerThanMs === undefined ? undefined : `${newerThanMs}ms`],
     ["include-protected", includesProtected ? "true" : undefined],
     ["previewed-at", previewedAt],
-  ].filter(([, value]) => value !== undefined);
-  return html`${fields.map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`)}`;
+  ]);
 }
 
 function renderTable(

@@ -11,14 +11,14 @@ import { describeForClient } from "#discovery/registry/store.ts";
 import { RetryLaterError } from "#discovery/rules/rejection.ts";
 import { hasCode } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { banner, copyable, formatMessageHtml, seeOther, verdict } from "#net/web/components.ts";
+import { banner, copyable, formatMessageHtml, hiddenFields, seeOther, verdict } from "#net/web/components.ts";
 import type { PageContent } from "#net/web/page.ts";
 import type { App, HttpContext, HttpHandler, HttpMiddleware, HttpServices } from "../context.ts";
-import { getFormParameters, getQueryParameters } from "../parameters.ts";
+import { getAllParameters, getFormParameters, getQueryParameters } from "../parameters.ts";
 import { getRootPath, serveConsolePage } from "./layout.ts";
 
 /** The pages to which a sign-in may return. */
-const RETURN_PATH = /^admin\/(?:list|networks|token)(?:\?[!-~]{0,2000})?$/;
+const RETURN_PATH = /^admin\/(?:list|networks|token|extend|delete)(?:\?[!-~]{0,2000})?$/;
 
 export function addSignIn(app: App, services: HttpServices, keys: SessionKeys): void {
   const link = services.signInLink;
@@ -37,16 +37,21 @@ function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
     const form = getFormParameters(c);
     const from = clients.getAddress(c);
     const key = parseKeyField(form.get("key"));
-    const returnPath = RETURN_PATH.exec(form.get("place") ?? "")?.[0] ?? "admin";
+    const path = RETURN_PATH.exec(form.get("place") ?? "")?.[0] ?? "admin";
+    const place = { path, search: form.get("search") ?? undefined };
     try {
       const { keyName = "" } = access.authenticateAdmin({ from, key });
       logger.info({ "key-name": keyName, "remote-addr": from }, MSG.signedIn);
-      return seeOther(getRootPath(c) + returnPath, startSession(c.req.header("origin"), keyName, key));
+      const response = seeOther(getRootPath(c) + path, startSession(c.req.header("origin"), keyName, key));
+      // Status 307 makes the browser post the search again.
+      return place.search === undefined
+        ? response
+        : new Response(null, { status: 307, headers: response.headers });
     } catch (error) {
-      if (error instanceof RetryLaterError) return serveRetryLater(c, returnPath, error);
+      if (error instanceof RetryLaterError) return serveRetryLater(c, place, error);
       if (!hasCode(error, "key_required")) throw error;
       const reason = "this is not an admin key; copy one line of the key file";
-      return serveConsolePage(c, renderConsoleSignInPage(getRootPath(c), returnPath, reason), {
+      return serveConsolePage(c, renderConsoleSignInPage(getRootPath(c), place, reason), {
         status: 401,
       });
     }
@@ -124,19 +129,18 @@ function requireSession(services: HttpServices, keys: SessionKeys): HttpMiddlewa
   const { clients, signInLink } = services;
   return async (c, next) => {
     const from = clients.getAddress(c);
-    const returnPath = c.req.path.slice(1) + new URL(c.req.url).search;
     let keyName: string | undefined;
     try {
       keyName = (await findSession(services, keys, c))?.keyName;
     } catch (error) {
-      if (error instanceof RetryLaterError) return serveRetryLater(c, returnPath, error);
+      if (error instanceof RetryLaterError) return serveRetryLater(c, findPlace(c), error);
       throw error;
     }
     if (keyName === undefined)
       return serveConsolePage(
         c,
         signInLink === undefined
-          ? renderConsoleSignInPage(getRootPath(c), returnPath)
+          ? renderConsoleSignInPage(getRootPath(c), findPlace(c))
           : renderSignInLinkPage(),
         { status: 401 },
       );
@@ -145,9 +149,26 @@ function requireSession(services: HttpServices, keys: SessionKeys): HttpMiddlewa
   };
 }
 
-function serveRetryLater(c: HttpContext, returnPath: string, error: RetryLaterError): Promise<Response> {
+/** Where a visitor continues after signing in. */
+interface Place {
+  readonly path: string;
+  /** The text of the search form. It may be a token, so it stays out of the path. */
+  readonly search: string | undefined;
+}
+
+/** A change that came without a session returns to its confirmation, because somebody else may sign in. */
+function findPlace(c: HttpContext): Place {
+  const fields = getAllParameters(c);
+  const isPost = c.req.method === "POST";
+  const search = isPost ? (fields.get("search") ?? undefined) : undefined;
+  if (search !== undefined) fields.delete("search");
+  if (isPost && c.req.path === "/admin/networks") fields.set("preview", "true");
+  return { path: c.req.path.slice(1) + (fields.size === 0 ? "" : `?${fields.toString()}`), search };
+}
+
+function serveRetryLater(c: HttpContext, place: Place, error: RetryLaterError): Promise<Response> {
   const headers = { "Retry-After": String(error.retryAfterSeconds) };
-  return serveConsolePage(c, renderConsoleSignInPage(getRootPath(c), returnPath, error.message), {
+  return serveConsolePage(c, renderConsoleSignInPage(getRootPath(c), place, error.message), {
     status: 429,
     headers,
   });
@@ -227,16 +248,15 @@ function buildCookieAttributes(
 
 /**
  * Renders the form that asks for an admin key.
- * @param returnPath The path and query to open after signing in.
  * @param errorMessage Why the last attempt failed.
  */
-function renderConsoleSignInPage(root: string, returnPath: string, errorMessage?: string): PageContent {
+function renderConsoleSignInPage(root: string, { path, search }: Place, errorMessage?: string): PageContent {
   const title = "Admin console";
   return {
     title,
     main: html`<div class="card narrow"><h1>${title}</h1>
 ${errorMessage === undefined ? html`<p class="hint">Sign in to manage this service&rsquo;s tokens.</p>` : banner("bad", "Sign-in failed", formatMessageHtml(errorMessage))}
-<form method="post" action="${root}admin/sign-in" class="fields"><input type="hidden" name="place" value="${returnPath}"><input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>In the data directory&rsquo;s <code>admin.key</code>, or the file of <code>--admin-key</code></span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
+<form method="post" action="${root}admin/sign-in" class="fields">${hiddenFields(Object.entries({ place: path, search }))}<input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>In the data directory&rsquo;s <code>admin.key</code>, or the file of <code>--admin-key</code></span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
   };
 }
 
@@ -253,7 +273,7 @@ function renderSignInLinkPage(): PageContent {
   const title = "Admin console";
   return {
     title,
-    main: html`<div class="card narrow"><h1>${title}</h1><p>To sign in, open the link in the terminal that runs the service.</p><p class="hint">Each link works once. The service then prints the next one, so use the last link that you see.</p></div>`,
+    main: html`<div class="card narrow"><h1>${title}</h1><p>To sign in, open the link in the terminal that runs the service. If you open it in another tab, reload this page afterwards to continue where you were.</p><p class="hint">Each link works once. The service then prints the next one, so use the last link that you see.</p></div>`,
   };
 }
 

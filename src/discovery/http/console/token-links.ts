@@ -31,16 +31,19 @@ export class TokenLinks {
   }
 
   /**
-   * Finds the live token for a result of `createId`.
+   * Finds the live token for a result of `createId`. Returns "gone" if no token has that name any more, and undefined
+   * if a newer one has, or if the ID was made with another admin key.
    * @throws EnvironmentError if the registry cannot be read.
    */
-  async find(id: string, discovery: Pick<Discovery, "tokens">): Promise<TokenCluster | undefined> {
+  async find(id: string, discovery: Pick<Discovery, "tokens">): Promise<TokenCluster | "gone" | undefined> {
     const [creation, name = ""] = id.split("_");
     const token = isHashedLabel(name)
       ? (await discovery.tokens.findByLabel(name))?.token
       : this.decrypt(name);
-    const found = token === undefined ? undefined : await discovery.tokens.find(token as Token);
-    return found?.type === "live" && formatCreation(found.cluster) === creation ? found.cluster : undefined;
+    if (token === undefined) return isHashedLabel(name) ? "gone" : undefined;
+    const found = await discovery.tokens.find(token as Token);
+    if (found.type !== "live") return "gone";
+    return formatCreation(found.cluster) === creation ? found.cluster : undefined;
   }
 
   /**

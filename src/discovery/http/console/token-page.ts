@@ -18,7 +18,7 @@ import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { banner, formatMessageHtml, type Markup, verdict } from "#net/web/components.ts";
+import { banner, formatMessageHtml, hiddenFields, type Markup, verdict } from "#net/web/components.ts";
 import type { PageContent } from "#net/web/page.ts";
 import { sortByName } from "#net/web/sort-by-name.ts";
 import { renderAnnouncementList } from "../browser/announcement-list.ts";
@@ -90,7 +90,7 @@ ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
 <div class="actions">${
     expiresAt === undefined
       ? ""
-      : html`<form action="${root}admin/extend"><input type="hidden" name="id" value="${id}"><select name="by" aria-label="Time to add">${Object.entries(EXTENSIONS).map(([value, text]) => html`<option value="${value}"${value === "7d" ? " selected" : ""}>${text}</option>`)}</select><button>Extend…</button></form>`
+      : html`<form action="${root}admin/extend">${hiddenFields(Object.entries({ id, from: Math.ceil(expiresAt) }))}<select name="by" aria-label="Time to add">${Object.entries(EXTENSIONS).map(([value, text]) => html`<option value="${value}"${value === "7d" ? " selected" : ""}>${text}</option>`)}</select><button>Extend…</button></form>`
   }<a class="button danger" href="${root}admin/delete?id=${id}">Delete…</a></div>`;
   return { title, main };
 }
@@ -108,7 +108,7 @@ function renderMachines<T extends { readonly name: string }>(
 
 /**
  * Renders the page that confirms an extension.
- * @param by A duration such as `7d`.
+ * @param fields The time to add, and the expiry that the token's page has shown.
  * @param until The new expiry, in milliseconds since 1970. Undefined if the token has completed since its page was shown.
  */
 export function renderExtendPage(
@@ -116,14 +116,17 @@ export function renderExtendPage(
   id: string,
   now: number,
   root: string,
-  by: string,
+  fields: URLSearchParams,
   until: number | undefined,
 ): PageContent {
-  const text =
-    until === undefined
-      ? html`The token never expires, so this changes nothing.`
-      : html`The token will expire on <b>${renderDate(until)}</b> instead of ${renderDate(getExpiry(cluster) ?? until)}.`;
-  const submit = html`<input type="hidden" name="by" value="${by}"><button>Extend token</button>`;
+  const present = getExpiry(cluster);
+  let text = html`The token never expires, so this changes nothing.`;
+  if (until !== undefined && present !== undefined)
+    text =
+      until > present
+        ? html`The token will expire on <b>${renderDate(until)}</b> instead of ${renderDate(present)}.`
+        : html`The token has already been extended until ${renderDate(present)}, so this changes nothing.`;
+  const submit = html`${hiddenFields(fields)}<button>Extend token</button>`;
   return renderConfirmation("Extend", cluster, id, now, root, text, submit);
 }
 

@@ -9,6 +9,7 @@ import { type RecordRow, SELECT_RECORD } from "./sqlite-rows.ts";
 const WINDOW_ROWS = 200;
 /** The number of rows per call for a zone transfer. It is lower, because a transfer loads every row. */
 const WALK_ROWS = 50;
+const SCANNED_BYTES_MAX = 8192;
 /** The record of an ordinary token has this text if its cluster is in that state. */
 const OBSERVED_TEXTS: Partial<Record<NonNullable<TokenQuery["state"]>, string>> = {
   healthy: '"state":"seen"',
@@ -46,8 +47,8 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
     .pluck();
   const candidates = db.prepare<[object], RecordRow>(
     `${SELECT_RECORD} WHERE created_index ${beyond} :after AND created_index ${upTo} :end
-       AND state = ifnull(:state, state) AND NOT (:skipsOrdinary AND is_ordinary) AND instr(search_text, :word)
-       AND NOT EXISTS (SELECT 1 FROM json_each(:others) WHERE NOT instr(search_text, value))
+       AND state = ifnull(:state, state) AND NOT (:skipsOrdinary AND is_ordinary) AND ${formatWordCondition(":word")}
+       AND NOT EXISTS (SELECT 1 FROM json_each(:others) WHERE NOT ${formatWordCondition("value")})
        AND (:recordText IS NULL OR instr(record, :recordText))
        AND (:observedText IS NULL OR NOT is_ordinary OR instr(record, :observedText))
      ${order}`,
@@ -59,12 +60,19 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
     const [word = "", ...others] = listWords(query);
     const state = query.state === "waiting" || query.state === "complete" ? query.state : null;
     const observedText = (query.state && OBSERVED_TEXTS[query.state]) ?? null;
-    const filters = { state, observedText, skipsOrdinary, word, others: JSON.stringify(others) };
+    const scansRecord = query.words?.length ? 1 : 0;
+    const filters = { state, observedText, skipsOrdinary, scansRecord, word, others: JSON.stringify(others) };
     return {
       rows: candidates.iterate({ after, end, recordText: query.recordText ?? null, ...filters }),
       until,
     };
   };
+}
+
+/** A word that is no field may also be in the record (`hasWords`). A long record passes unread, to keep each call short. */
+function formatWordCondition(word: string): string {
+  const isInRecord = `(octet_length(record) > ${SCANNED_BYTES_MAX} OR instr(lower(record), ${word}))`;
+  return `(instr(search_text, ${word}) OR (:scansRecord AND ${word} NOT LIKE ' %' AND ${isInRecord}))`;
 }
 
 /**

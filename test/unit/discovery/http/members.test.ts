@@ -218,8 +218,10 @@ test("the page's form that adds a member does not move one with the same name", 
   const { app, path, read } = await openToken();
   const before = await read();
   const headers = { Accept: "text/html" };
-  expect(await (await app.request(path, { headers })).text()).toContain('<input type="hidden" name="add">');
-  const body = form({ add: "", name: "a", url: "http://10.0.0.9:2380" });
+  expect(await (await app.request(path, { headers })).text()).toContain(
+    '<input type="hidden" name="from" value="">',
+  );
+  const body = form({ from: "", name: "a", url: "http://10.0.0.9:2380" });
   const response = await app.request(`${path}/members`, { method: "POST", headers, body });
   expect([response.status, await response.text()]).toEqual([
     400,
@@ -227,6 +229,35 @@ test("the page's form that adds a member does not move one with the same name", 
   ]);
   expect(await read()).toEqual(before);
 });
+
+test("a form does not undo another edit of its member, until it is sent again with that edit in view", async () => {
+  const { app, path, read, edit } = await openToken();
+  const headers = { Accept: "text/html" };
+  const from = "http://10.0.0.1:2380";
+  const move = async (shown: string) => {
+    const body = form({ from: shown, name: "a", url: "http://10.0.0.9:2380" });
+    const response = await app.request(`${path}/members`, { method: "POST", headers, body });
+    return `${response.status} ${await response.text()}`;
+  };
+  await edit("a", "http://10.0.0.8:2380");
+  expect(await move(from)).toMatch(
+    /^409.*has moved.*name="from" value="http:..10.0.0.8:2380".*value="http:..10.0.0.9:2380"/s,
+  );
+  expect(await move("http://10.0.0.8:2380")).toMatch(/^303/);
+  await edit("a");
+  expect(await move("http://10.0.0.9:2380")).toMatch(/^404.*no member named/s);
+  expect((await read()).members.map(({ name }) => name)).toEqual(["b"]);
+});
+
+test.for(["name=c&from=", "name=%60reboot%60&from=http://10.0.0.9:2380", "name=c&from=%60reboot%60"])(
+  "the link to a result with %s shows no steps that its author has made up",
+  async (query) => {
+    const { app, path } = await openToken();
+    const response = await app.request(`${path}/members?${query}`, { headers: { Accept: "text/html" } });
+    expect([303, 400]).toContain(response.status);
+    expect(await response.text()).not.toContain('id="steps"');
+  },
+);
 
 test("a list that curl sends without -X PUT gets that advice in plain text", async () => {
   const { app, path } = await openToken();
@@ -259,7 +290,7 @@ describe("who may edit", () => {
       await post(ownerKey, { Origin: "http://evil.test" }),
     ];
     expect(rejected.map(({ status }) => status)).toEqual([401, 401, 401, 400, 400]);
-    expect(await (await post(ownerKey)).text()).toContain("<h1>Member c added</h1>");
+    expect((await post(ownerKey)).headers.get("location")).toBe(`..${path}/members?name=c&from=`);
     await edit("a", undefined, { Authorization: `Bearer ${ownerKey}` });
     expect((await read()).members.map(({ name }) => name)).toEqual(["b", "c"]);
   });
@@ -332,5 +363,8 @@ test("one edit gets the same warnings as the whole list, also on the page", asyn
     headers: { Accept: "text/html" },
     body: form({ name: "c", url }),
   });
-  expect(await page.text()).toContain("share the host");
+  const result = new URL(page.headers.get("location") ?? "", `http://localhost${path}/members`);
+  expect(await (await app.request(result, { headers: { Accept: "text/html" } })).text()).toContain(
+    "share the host",
+  );
 });

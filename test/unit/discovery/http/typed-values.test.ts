@@ -40,8 +40,8 @@ test.for([" %", "% ", "%\r", "% # a comment"])(
     const other = "http://10.0.0.2:2380";
     const answers = [
       await send("PUT", `${path}/members/b`, { url: type(other) }),
-      await send("POST", `${path}/members`, { add: "", name: "b", url: type(other) }),
-      await send("POST", `${path}/members`, { add: "", name: type("b"), url: other }),
+      await send("POST", `${path}/members`, { from: "", name: "b", url: type(other) }),
+      await send("POST", `${path}/members`, { from: "", name: type("b"), url: other }),
     ];
     for (const [name, value] of Object.entries(SAMPLES)) {
       const field = { [name]: type(value) };
@@ -86,7 +86,7 @@ test("the edit of one member rejects the token's settings, and ignores foreign p
     );
   const fields = { name: "a", url: PEER };
   expect(await send("POST", `${path}/members`, { ...fields, client_scheme: "https" })).toMatch(/^400/);
-  expect(await send("POST", `${path}/members`, { ...fields, key: "", utm_source: "a" })).toMatch(/^200/);
+  expect(await send("POST", `${path}/members`, { ...fields, key: "", utm_source: "a" })).toMatch(/^303/);
 });
 
 test("a host or a domain may have an upper-case K, but not a Kelvin sign", async () => {

@@ -252,6 +252,21 @@ test("a search finds the names of registered and listed members, and follows an 
   expect(await names("list?search=web-10")).toEqual([]);
 });
 
+test("a search finds a member's address or host name, and a custom token's name", async () => {
+  const { create, createToken, names, discovery, post } = await open();
+  await create("open", 3, "a", "b");
+  await createToken("?label=listed&member=a=http://Etcd-1.Example.com:2380");
+  const secret = "6c007a14875d53d9bf0ef5a6fc0257c817f0fb83";
+  for (const [label, name] of Object.entries({ plain: "Shop-Production", secret }))
+    await discovery.createCustom(`_etcd/registry/${name}` as Token, { size: 3, settings: { label } });
+  expect(await names("list?search=10.0.0.2:2380")).toEqual(["open"]);
+  expect(await names("list?search=listed+etcd-1.example.COM")).toEqual(["listed"]);
+  expect(await names("list?search=shop-production")).toEqual(["plain"]);
+  expect(await names("list?search=peerurls")).toEqual([]);
+  // A name that is a secret stays out of the address of the results.
+  expect((await post("list", { search: secret })).headers.get("location")).toMatch(/admin\/token\?id=/);
+});
+
 test("a member's name cannot pass for another field in a search, and only its start is searched", async () => {
   const { create, names } = await open();
   await create("forged", 2, "x key:ops y", `${"n".repeat(63)}tail`);
@@ -292,7 +307,7 @@ test("extending and deleting need a confirmation, and are logged with the key's 
   expect(events()).toEqual(
     Array(2).fill(expect.stringContaining('"key-name":"ops","remote-addr":"10.0.0.9"')),
   );
-  expect([await names("list"), (await post(`delete?id=${id}`)).status]).toEqual([[], 404]);
+  expect([await names("list"), (await post(`delete?id=${id}`)).status]).toEqual([[], 303]);
 });
 
 test("the confirmations of a deletion and of a purge warn about a permanent token, and only about such a token", async () => {
