@@ -37,6 +37,11 @@ export async function startNginx(
     "/etc/ssl/quorate/discovery.pem": cert,
     "/etc/ssl/quorate/discovery.key": key,
   });
+  await runNginx(lab, nginx, `include ${site}; ${existing}`, place);
+}
+
+/** @param sites The content of the http block. */
+export async function runNginx(lab: Lab, nginx: string, sites: string, place: Place): Promise<void> {
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
     .map((what) => `${what}_temp_path ${lab.dir};`)
     .join(" ");
@@ -44,7 +49,7 @@ export async function startNginx(
   writeFileSync(
     config,
     `daemon off; master_process off; pid ${lab.dir}/nginx.pid; error_log stderr notice; events { worker_connections 4096; }
-http { access_log off; ${temporary} include ${site}; ${existing} }\n`,
+http { access_log off; ${temporary} ${sites} }\n`,
   );
   const flags = ["-p", lab.dir, "-e", "stderr", "-c", config];
   await lab.ok(nginx, [...flags, "-t"], { place });

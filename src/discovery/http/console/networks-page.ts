@@ -125,7 +125,7 @@ function renderList(use: StorageUse, path: string, given: URLSearchParams, notic
 <p class="more">Choose a network to preview the deletion of its tokens. Rejections count what this front end has rejected since it started, because of the storage limit, the rate limit or the client limit.</p>`;
   const inputs = INPUTS.map(
     ({ name, label, hint }) =>
-      html`<label>${label}<span>${hint}</span><input name="${name}" value="${given.get(name) ?? ""}" autocomplete="off" autocapitalize="off" spellcheck="false"></label>`,
+      html`<label>${label}<span>${hint}</span><input name="${name}" value="${given.get(name) ?? ""}" autocapitalize="off" spellcheck="false"></label>`,
   );
   const main = html`<h1>${title}</h1>${notice}
 <p>${formatBinarySize(use.limit_bytes - use.free_bytes)} of ${formatBinarySize(use.limit_bytes)} used</p>
