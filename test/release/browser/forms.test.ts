@@ -8,11 +8,20 @@ import { Evictor } from "#discovery/service/evictor.ts";
 import { LiveTokens } from "#discovery/service/live-tokens.ts";
 import { TokenChanges } from "#discovery/service/token-changes.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { findProgram, requireFound } from "#test/support/lab/binaries.ts";
+import { findProgram, quorateNode, requireFound } from "#test/support/lab/binaries.ts";
+import { READY, startMember } from "#test/support/lab/etcd.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { closeBrowser, visit, waitForHeadline } from "./support/browser.ts";
-import { type Form, type PreparedForm, press, SERVICE_FORMS } from "./support/forms.ts";
+import {
+  type Form,
+  NODE_FORMS,
+  NODE_USER,
+  type NodeSite,
+  type PreparedForm,
+  press,
+  SERVICE_FORMS,
+} from "./support/forms.ts";
 import { startPrefixProxy } from "./support/prefix-proxy.ts";
 import { type Service, startService } from "./support/service.ts";
 import { KEY } from "./support/service-tour.ts";
@@ -185,6 +194,49 @@ function describeForms<T>(site: Site<T>): void {
 }
 
 describeForms(SERVICE);
+
+describe("on a node,", () => {
+  let url = "";
+  let token = "";
+  const call = async (method: string, request: object) => {
+    const headers = { Authorization: token };
+    const response = await fetch(`${url}/v3/${method}`, {
+      method: "POST",
+      headers,
+      body: JSON.stringify(request),
+    });
+    if (!response.ok) throw new Error(`${method}: ${await response.text()}`);
+    return (await response.json()) as Awaited<ReturnType<NodeSite["call"]>> & { token: string };
+  };
+  beforeAll(async () => {
+    if (quorateNode.type === "missing") throw new Error(quorateNode.reason);
+    const peerPort = await getFreePort();
+    const flags = [`--initial-cluster=a=http://127.0.0.1:${peerPort}`, "--ui-write", "--bcrypt-cost=4"];
+    const { program, clientUrl } = await startMember(lab, quorateNode.value, { name: "a", peerPort, flags });
+    await program.waitForOutput(READY);
+    url = clientUrl;
+    await call("auth/user/add", NODE_USER);
+    await call("auth/role/add", { name: "root" });
+    await call("auth/user/grant", { user: "root", role: "root" });
+    await call("auth/enable", {});
+    ({ token } = await call("auth/authenticate", NODE_USER));
+  });
+  const setAlarm = (action: string) => call("maintenance/alarm", { action, alarm: "NOSPACE", memberID: "1" });
+
+  describeForms<NodeSite>({
+    forms: NODE_FORMS,
+    get: () => ({ call }),
+    getRoot: () => `${url}/ui/`,
+    async signIn(page) {
+      for (const [name, text] of Object.entries(NODE_USER)) await findField(page, name).fill(text);
+      await submit(page, (await hasButton(page, "Sign in")) ? "Sign in" : "Sign in and save");
+    },
+    async breakStore() {
+      await setAlarm("ACTIVATE");
+      return () => setAlarm("DEACTIVATE");
+    },
+  });
+});
 
 describe("behind nginx, over HTTPS and below a path,", () => {
   const nginx = findProgram("nginx");

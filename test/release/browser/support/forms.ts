@@ -216,3 +216,88 @@ export const SERVICE_FORMS: readonly Form<Service>[] = [
     countIn: countDeletions,
   })),
 ];
+
+/** A node with users. */
+export interface NodeSite {
+  /** Calls the JSON gateway as root. */
+  call(method: string, request: object): Promise<{ kvs?: { version: string }[] }>;
+}
+
+export const NODE_USER = { name: "root", password: "secret" };
+
+/** A form about the key `/ID/key`, which exists beforehand. */
+function defineKeyForm(
+  name: string,
+  source: string,
+  describe: (key: string, readVersion: (key: string) => Promise<number>) => PreparedForm,
+  needsStore = false,
+): Form<NodeSite> {
+  return {
+    name,
+    source: `node/api/ui/${source}`,
+    needsSession: true,
+    ...(needsStore && { needsStore }),
+    async prepare(node, id) {
+      await node.call("kv/put", { key: btoa(`/${id}/key`), value: btoa("old") });
+      const readVersion = async (key: string) =>
+        Number((await node.call("kv/range", { key: btoa(key) })).kvs?.[0]?.version ?? 0);
+      return describe(`/${id}/key`, readVersion);
+    },
+  };
+}
+
+export const NODE_FORMS: readonly Form<NodeSite>[] = [
+  {
+    name: "Sign in to a node",
+    source: "node/api/ui/sign-in.ts",
+    prepare: () => ({ path: "keys", typed: NODE_USER, button: "Sign in", result: /Filter by prefix/ }),
+  },
+  {
+    name: "Sign out of a node",
+    source: "net/web/components.ts",
+    needsSession: true,
+    prepare: () => ({ path: "keys", button: "Sign out", result: /Signed out/ }),
+  },
+  defineKeyForm("Filter keys", "keys-page.ts#2", (key) => ({
+    path: "keys",
+    typed: { prefix: key.slice(0, -1) },
+    button: "Filter",
+    result: /\b1 key\b/,
+  })),
+  defineKeyForm(
+    "Create a key",
+    "edit-page.ts",
+    (key, readVersion) => ({
+      path: "keys",
+      reach: (page) => press(page, "New key"),
+      typed: { key: `${key}2`, value: "new" },
+      button: "Save",
+      result: /Saved.*new/s,
+      count: () => readVersion(`${key}2`),
+    }),
+    true,
+  ),
+  defineKeyForm(
+    "Edit a key",
+    "edit-page.ts",
+    (key, readVersion) => ({
+      path: `keys?key=${key}`,
+      reach: (page) => press(page, "Edit"),
+      typed: { value: "new" },
+      button: "Save",
+      result: /Saved.*new/s,
+      count: async () => (await readVersion(key)) - 1,
+    }),
+    true,
+  ),
+  defineKeyForm("Delete a key", "keys-page.ts#1", (key, readVersion) => ({
+    path: `keys?key=${key}`,
+    async reveal(page) {
+      const closed = page.locator("#deletion:not([open]) summary");
+      if ((await closed.count()) > 0) await closed.click();
+    },
+    button: "Delete permanently",
+    result: /You have deleted/,
+    count: async () => 1 - (await readVersion(key)),
+  })),
+];
