@@ -1,11 +1,12 @@
 /**
- * Live updates. Pages are readable without this script.
+ * Live updates, and the notice that a server has stopped answering. Pages are readable without this script.
  *
  * When the server reports a change, the script fetches the page again. It patches the DOM node by node to preserve
  * focus, selection, open details and selected tabs.
  */
 
 const main = /** @type {HTMLElement} */ (document.getElementById("main"));
+/** Only a live page has this status line. */
 const line = document.getElementById("line");
 const spoken = /** @type {HTMLElement} */ (document.getElementById("spoken"));
 
@@ -14,6 +15,7 @@ const RETRY_MS = 5000;
 const UPDATE_TIMEOUT_MS = 15_000;
 /** The server sends an event at least every 3 s. */
 const SILENT_MS = 8000;
+const PING_MS = 3000;
 
 /**
  * @param {string} text
@@ -36,6 +38,10 @@ function listen() {
   // A browser opens only six HTTP/1.1 connections to a host, so six hidden tabs would otherwise block all others.
   if (document.hidden) return stopWatching();
   silenceTimer ??= setTimeout(showSilence, SILENT_MS);
+  if (line === null) {
+    retryTimer = setTimeout(() => void ping(), PING_MS);
+    return;
+  }
   const source = new EventSource(location.pathname);
   events = source;
   source.addEventListener("change", () => void updateWhileStale());
@@ -48,11 +54,32 @@ function listen() {
   });
 }
 
+/** A page without updates asks for its icon, which costs the server next to nothing. */
+async function ping() {
+  listen();
+  const { href } = /** @type {HTMLLinkElement} */ (document.querySelector("link[rel=icon]"));
+  const request = fetch(href, { method: "HEAD", cache: "no-store", signal: AbortSignal.timeout(RETRY_MS) });
+  if (
+    !(await request.then(
+      ({ status }) => status < 500,
+      () => false,
+    ))
+  )
+    return;
+  restoreHeading?.();
+  restoreHeading = undefined;
+  noteAnswer();
+}
+
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let silenceTimer;
 /** When the page was last known to be current. */
 let answeredAt = new Date();
-let isSilent = false;
+/**
+ * Set while the heading shows the silence.
+ * @type {(() => void) | undefined}
+ */
+let restoreHeading;
 
 function noteAnswer() {
   answeredAt = new Date();
@@ -65,23 +92,29 @@ function stopWatching() {
   silenceTimer = undefined;
 }
 
-/** Replaces the heading, which would otherwise say "Healthy" of a server that hangs. The next update restores it. */
+/** Replaces the heading, which would otherwise say "Healthy" of a server that hangs. The next answer restores it. */
 function showSilence() {
   const heading = main.querySelector("h1");
-  if (heading !== null && !isSilent) {
+  if (heading !== null && restoreHeading === undefined) {
+    const verdict = heading.closest(".verdict");
+    const original = (verdict ?? heading).cloneNode(true);
+    const { title } = document;
+    restoreHeading = () => {
+      (verdict ?? heading).replaceWith(original);
+      document.title = title;
+    };
     const detail = document.createElement("p");
     detail.append(`This page is out of date. It last said: ${heading.textContent}.`);
     const others = [...main.querySelectorAll(".nodes b > a")];
     if (others.length > 0)
       detail.append(" Try another member:", ...others.flatMap((link) => [" ", link.cloneNode(true)]));
-    const verdict = heading.closest(".verdict");
     verdict?.setAttribute("class", "verdict warning");
     verdict?.querySelector(".icon path")?.setAttribute("d", "M12 6.5v6.5m0 4.4v.1");
     verdict?.querySelector("p")?.replaceWith(detail);
-    heading.textContent = `No answer since ${answeredAt.toLocaleTimeString()}`;
+    const subject = verdict === null ? ` · ${heading.textContent}` : "";
+    heading.textContent = `No answer since ${answeredAt.toLocaleTimeString()}${subject}`;
     announce(heading.textContent);
   }
-  isSilent = true;
   setStatus("Reconnecting…", "bad");
   // A connection to a machine that has vanished reports no error, so only a new one can find it again.
   stopWatching();
@@ -125,7 +158,7 @@ async function update() {
   const isGone = response.status === 404;
   if (next === null || !(response.ok || isGone)) throw new Error(`the update has status ${response.status}`);
   show(next);
-  isSilent = false;
+  restoreHeading = undefined;
   noteAnswer();
   if (isGone) {
     stopWatching();

@@ -104,6 +104,7 @@ export class Documentation {
       here: FOLDER,
       root,
       styles: ["docs.css"],
+      isTimeless: true,
       main,
     });
   }

@@ -23,6 +23,8 @@ export interface Page {
   readonly styles?: readonly string[];
   /** Enables live updates from the page's own URL while the page is visible. */
   readonly isLive?: boolean;
+  /** Set if the page stays true while its server is down. Any other page says so in its heading. */
+  readonly isTimeless?: boolean;
   /** Extra header content, such as a sign-out button. */
   readonly aside?: Markup;
   /** The HTTP status. The default is 200. */
@@ -75,6 +77,7 @@ function renderDocument({
   main,
   styles = ["page.css"],
   isLive = false,
+  isTimeless = false,
   aside = html``,
 }: Page): Markup {
   const asset = (file: string): string => `${root}assets/${getAssetName(file)}`;
@@ -90,7 +93,7 @@ function renderDocument({
 <link rel="icon" href="${asset("icon.svg")}">
 ${["base.css", ...styles].map((style) => html`<link rel="stylesheet" href="${asset(style)}">`)}
 <script type="module" src="${asset("copy.js")}"></script>
-${isLive ? html`<script type="module" src="${asset("page.js")}"></script>` : ""}
+${isTimeless ? "" : html`<script type="module" src="${asset("page.js")}"></script>`}
 </head>
 <body>
 <header>

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Page } from "playwright-core";
+import type { Page, Route } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, type TestContext, test, vi } from "vitest";
 import { Evictor } from "#discovery/service/evictor.ts";
 import { LiveTokens } from "#discovery/service/live-tokens.ts";
@@ -70,6 +70,16 @@ async function submit(page: Page, button: string): Promise<void> {
   await Promise.all([page.waitForEvent("load"), press(page, button)]);
 }
 
+/** Handles the next navigation. */
+async function interceptForm(page: Page, handle: (route: Route) => Promise<void>): Promise<void> {
+  let isDone = false;
+  await page.route("**", (route) => {
+    if (isDone || !route.request().isNavigationRequest()) return route.continue();
+    isDone = true;
+    return handle(route);
+  });
+}
+
 let opened = 0;
 
 /** Opens a form, and fills it in. */
@@ -110,7 +120,7 @@ async function expectTyped(page: Page, prepared: PreparedForm): Promise<void> {
   for (const [name, text] of Object.entries(prepared.typed ?? {})) {
     const field = findField(page, name);
     if ((await field.getAttribute("type")) === "password") await field.fill(text);
-    else expect((await field.inputValue()).trim()).toBe(text.trim());
+    expect((await field.inputValue()).trim()).toBe(text.trim());
   }
 }
 
@@ -122,14 +132,7 @@ function describeForms<T>(site: Site<T>): void {
       test("does its work once after a second click, a reload and Back", async (context) => {
         const { page, prepared } = await open(context, site, form, hasScripts);
         // At a second click, the browser drops the first response and sends the same request again.
-        await page.route(
-          "**",
-          async (route) => {
-            if (route.request().isNavigationRequest()) await route.fetch({ maxRedirects: 0 });
-            await route.continue();
-          },
-          { times: 1 },
-        );
+        await interceptForm(page, (route) => route.fetch({ maxRedirects: 0 }).then(() => route.continue()));
         await submit(page, prepared.button);
         const first = await expectDoneOnce(page, prepared);
         await page.reload();
@@ -148,12 +151,11 @@ function describeForms<T>(site: Site<T>): void {
 
       test("still has its text after a proxy's error", async (context) => {
         const { page, prepared } = await open(context, site, form, hasScripts);
-        await page.route(
-          "**",
-          (route) => route.fulfill({ status: 502, contentType: "text/html", body: "Bad Gateway" }),
-          { times: 1 },
+        await interceptForm(page, (route) =>
+          route.fulfill({ status: 502, contentType: "text/html", body: "Bad Gateway" }),
         );
         await submit(page, prepared.button);
+        expect(await page.innerText("body")).toBe("Bad Gateway");
         if (prepared.isSecret) await page.reload();
         else {
           await page.goBack();
@@ -182,6 +184,7 @@ function describeForms<T>(site: Site<T>): void {
           const { page, prepared } = await open(context, site, form, hasScripts);
           await page.context().clearCookies();
           await submit(page, prepared.button);
+          expect((await prepared.count?.()) ?? 0).toBe(0);
           const isDone = async () => prepared.result.test(await page.locator("main").innerText());
           if (!(await isDone())) await site.signIn(page);
           if (!(await isDone())) {
@@ -267,5 +270,6 @@ describe("behind nginx, over HTTPS and below a path,", () => {
     await page.getByText("Updates live").waitFor();
     await fetch(url.replace(root, `${behind.url}/`), { method: "DELETE" });
     await waitForHeadline(page, "Token deleted");
+    expect(await page.title()).toBe("Token deleted · quorate");
   });
 });

@@ -28,6 +28,25 @@ test("a token's page stays live while nothing changes, and notices a service tha
   expect(await page.title()).toBe(title);
 });
 
+test("the pages without live updates notice a service that is paused, and keep what was typed", async (context) => {
+  const [lab] = openLab(context, quorateNode);
+  const service = await Quorate.start(lab);
+  const status = await visit(context, `${service.url}/status`);
+  const home = await visit(context, `${service.url}/?by=members`);
+  await home.getByLabel("Members").fill("typed");
+  await expect(status.getByText("No answer").first().waitFor({ timeout: 9000 })).rejects.toThrow("Timeout");
+  service.program.kill("SIGSTOP");
+  await Promise.all([
+    expectSilence(status, "All systems operational"),
+    waitForHeadline(home, "No answer since"),
+  ]).finally(() => service.program.kill("SIGCONT"));
+  await expect
+    .poll(() => Promise.all([status.title(), home.title()]), { timeout: 10_000 })
+    .toEqual(["Status · quorate", "Start an etcd cluster · quorate"]);
+  expect(await status.locator(".verdict.good h1").innerText()).toBe("All systems operational");
+  expect(await home.getByLabel("Members").inputValue()).toBe("typed");
+});
+
 test("a member's page links to the others when that member is paused, and when it is killed", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const flags = ["--discovery", await (await Quorate.start(lab)).newToken()];

@@ -108,7 +108,7 @@ function defineConsoleForm(
   source: string,
   describe: (
     label: string,
-  ) => Omit<PreparedForm, "count"> & { countIn?(expiresIn: number | undefined): number },
+  ) => Omit<PreparedForm, "count"> & { countIn?: (expiresIn: number | undefined) => number },
 ): Form<Service> {
   return {
     name,

@@ -123,6 +123,14 @@ async function tourLocal({ open, take }: Visitor, service: Service): Promise<voi
   for (const at of [2, 3]) await register(at);
   await page.reload();
   await take("service-complete");
+
+  await page.goto(await service.createToken("member=a=http://10.0.1.10:2380"));
+  await page.getByRole("button", { name: "Add a member" }).click();
+  await page.getByRole("dialog").getByLabel("Name").fill("b");
+  await page.getByRole("dialog").getByLabel("Peer URL").fill("http://10.0.1.10:2380");
+  await page.getByRole("button", { name: "Add member" }).click();
+  await page.getByText("The edit failed").waitFor();
+  await take("service-edit-failed");
 }
 
 async function tourGuarded({ open, take }: Visitor, service: Service): Promise<void> {
@@ -132,6 +140,8 @@ async function tourGuarded({ open, take }: Visitor, service: Service): Promise<v
   await page.getByRole("button", { name: "Create token" }).click();
   await page.getByText("Save the owner key").waitFor();
   await take("service-owner-key");
+  await page.reload();
+  await take("service-sent-twice");
   await page.getByRole("link", { name: "Continue to the token" }).click();
   await page.getByText("Waiting for the first member").waitFor();
 
