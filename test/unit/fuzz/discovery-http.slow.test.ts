@@ -221,7 +221,7 @@ test("random edits of a DNS token never get a 5xx, and a rejected edit changes n
       const response = await app.request(target, { method, body, headers }, fakeConnection("10.0.0.1"));
       expect(await findProblem(response, method, false)).toBeUndefined();
       const after = await readStatus();
-      expect(after).toMatchObject(response.ok ? { kind: "dns" } : before);
+      expect(after).toMatchObject(response.status < 400 ? { kind: "dns" } : before);
       expect(new Set(after.members.map((member) => member.published_url)).size).toBe(after.size);
       sizes.add(after.size);
       before = after;

@@ -1,7 +1,7 @@
 import { silentLogger } from "#lib/log/logger.ts";
 import { ensureSelfSigned } from "#net/pki/self-signed.ts";
+import { runNginx } from "#test/release/deploy/balancers.ts";
 import { HERE, type Lab } from "#test/support/lab/lab.ts";
-import { runNginx } from "../../deploy/balancers.ts";
 
 /** Starts nginx, which ends TLS and forwards everything below the URL `root` to `target`. */
 export async function startPrefixProxy(lab: Lab, nginx: string, root: string, target: string): Promise<void> {

@@ -147,6 +147,7 @@ const ROUTES: HttpTable = [
   ["PUT /{listed}/members", { ...ADMIN, body: `${LISTED}&member=m4=http://c{n}.test:2380` }],
   ["PUT /{listed}/members/m1", { ...ADMIN, body: "url=http://a{n}.test:2380" }],
   ["POST /{listed}/members", { body: `key=${ADMIN_KEY}&name=m2&url=http://b{n}.test:2380` }],
+  ["GET /{listed}/members?name=m2&from=", PAGE],
   ["DELETE /{listed}/members/none", { ...ADMIN, rejection: 404 }],
   ["DELETE /{token}/fff", { rejection: 404 }],
   [`DELETE /${NO_TOKEN}`, { rejection: 404 }],
