@@ -8,7 +8,7 @@
 import { html } from "hono/html";
 import type { Markup } from "#net/web/components.ts";
 import type { KeyView } from "./key-access.ts";
-import { displayKey } from "./key-text.ts";
+import { displayKey, getParentFolder } from "./key-text.ts";
 import { buildQueryLink, renderBreadcrumbs, renderValue, type UiPageContent } from "./keys-page.ts";
 import { renderCredentialFields } from "./sign-in.ts";
 
@@ -43,7 +43,7 @@ export function renderEditPage(
     title,
     main: html`${renderBreadcrumbs(key)}<h1>${title}</h1>${notice}
 <form method="post" action="?" class="fields"><input type="hidden" name="revision" value="${revision}">${keyField}<label>Value<textarea name="value" rows="8" spellcheck="false"${value === undefined ? html` required` : ""}>
-${value}</textarea></label>${user === undefined ? "" : renderCredentialFields(user)}<button>${user === undefined ? action : "Sign in and save"}</button> <a class="cancel" href="${buildQueryLink(isNew ? { folder: key } : { key })}">Cancel</a></form>
+${value}</textarea></label>${user === undefined ? "" : renderCredentialFields(user)}<button>${user === undefined ? action : "Sign in and save"}</button> <a class="cancel" href="${buildQueryLink(isNew ? { folder: getParentFolder(key) } : { key })}">Cancel</a></form>
 ${current === undefined ? "" : html`<h2>The stored value</h2>${renderValue(current, true)}`}`,
   };
 }

@@ -40,7 +40,7 @@ const FORM_BYTES_MAX = 160_000;
 /** More starts of earlier pages than a link can hold. */
 const TRAIL_MAX = 300;
 
-const KEY_TOO_LONG = `These pages handle keys of up to ${KEY_LENGTH_MAX} characters. Use quorate ctl for longer keys.`;
+const KEY_TOO_LONG = `These pages handle keys of up to ${KEY_LENGTH_MAX} characters. Use \`quorate ctl\` for longer keys.`;
 const TIMEOUT = /^(?:context deadline exceeded|etcdserver: request timed out)/;
 const STATUSES = {
   signIn: 401,
@@ -249,7 +249,7 @@ function renderDraftFailure(
 function renderFailure(
   title: string,
   error: KeyAccessError,
-  link = html`<a href="keys">Show the keys that you may read</a>`,
+  link = html`<a href="keys">Back to the keys</a>`,
 ): UiPageContent {
   return {
     title,

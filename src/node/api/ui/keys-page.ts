@@ -143,7 +143,7 @@ export function renderValue({ key, value }: KeyView, isRaw: boolean): Markup {
   const cut = banner(
     "neutral",
     "Value truncated",
-    html`This page shows only the start of ${formatHumanBytes(value.length)}. <a href="${self}&amp;download">Download the whole value</a>.`,
+    html`It has ${formatHumanBytes(value.length)}, and this page only shows its start. <a href="${self}&amp;download">Download the whole value</a>.`,
   );
   const text = toPrintableText(value);
   if (text === undefined)

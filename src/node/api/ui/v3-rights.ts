@@ -2,8 +2,9 @@
 
 import { Permission_Type } from "#etcd-api/proto/gen/auth_pb.ts";
 import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
-import type { AuthStore } from "#etcd-core/state/auth/auth-store.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
+import type { V3Node } from "../v3/v3-node.ts";
 
 type Span = Pick<KeyRange, "start" | "end">;
 
@@ -18,12 +19,10 @@ export interface V3Rights {
 
 const EVERYTHING: readonly Span[] = [{ start: "\0", end: undefined }];
 
-/** Reads this member's own state, because the API would need a leader. @throws RpcError userEmpty */
-export function findV3Rights(
-  auth: Pick<AuthStore, "checkUser" | "isAdmin" | "userNames" | "getUserRoles" | "getRolePermissions">,
-  caller: AuthCaller,
-): V3Rights {
+/** Reads this member's own state, because the API would need a leader. @throws RpcError userEmpty, authOldRevision */
+export function findV3Rights(auth: V3Node["machine"]["auth"], caller: AuthCaller): V3Rights {
   auth.checkUser(caller);
+  if (auth.isEnabled && caller.authRevision < auth.revision) throw RPC_ERRORS.authOldRevision;
   if (auth.isAdmin(caller)) return { isRoot: true, readable: EVERYTHING, editable: EVERYTHING };
   // A client certificate may name a user who does not exist.
   const roles = auth.userNames.includes(caller.username) ? auth.getUserRoles(caller.username) : [];

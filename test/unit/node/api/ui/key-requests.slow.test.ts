@@ -5,7 +5,7 @@ import { Permission_Type } from "#etcd-api/proto/gen/auth_pb.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { callUnary } from "#test/unit/node/api/v3/support/calls.ts";
 import { GRANT_PERMISSION, GRANT_ROLE, ROLE_ADD, USER_ADD } from "#test/unit/node/api/v3/support/methods.ts";
-import { bytes, enableAuth, getValue } from "#test/unit/node/api/v3/support/open.ts";
+import { bytes, enableAuth, getValue, openApi } from "#test/unit/node/api/v3/support/open.ts";
 import { extractRows, putKey, type Served, serveUi } from "./support/serve-ui.ts";
 
 type Headers = Readonly<Record<string, string>>;
@@ -277,6 +277,23 @@ test("once v3 users are enabled, the v2 keys need root, and their page warns tha
   await fetch(`${served.url}/v2/auth/enable`, { method: "PUT" });
   expect((await get("/ui/v2"))[0]).toBe(401);
   expect((await get("/ui/v2", await signIn(served, "root", "r")))[2]).toContain("needs no password");
+});
+
+test("a JWT from before a change of the roles counts as an expired sign-in", async () => {
+  const jwt = {
+    sign: (username: string, revision: number) => Promise.resolve(`${username}.${revision}`),
+    resolveToken: (token: string) => ({ username: "root", authRevision: Number(token.split(".")[1]) }),
+  };
+  const served = await serveUi({ mayWrite: true }, {}, openApi({ tokens: { simple: undefined, jwt } }));
+  const { node, api } = served.v3;
+  await enableAuth(api);
+  const session = await signIn(served, "root", "r");
+  expect((await served.get("/ui/v2", session))[0]).toBe(200);
+  node.applyNow("authRoleAdd", { name: "other" }, node.machine.auth.createCaller("root"));
+  for (const path of ["/ui/keys", "/ui/v2"]) {
+    const response = await served.post(path, { key: "/k", revision: "0", value: "mine" }, session);
+    expect(await describeFailure(response)).toEqual([401, "Not saved", "mine"]);
+  }
 });
 
 test("signing in and out twice works both times", async () => {

@@ -29,8 +29,8 @@ export interface Served {
 export async function serveUi(
   options: Partial<UiOptions> = {},
   apiOptions: Parameters<typeof serveApi>[0] = {},
+  v3: Opened = openApi(),
 ): Promise<Served> {
-  const v3 = openApi();
   const node = createOneMemberNode();
   const ui: UiOptions = {
     node,
