@@ -2,11 +2,13 @@
 
 import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
-import type { ErrorCode } from "#lib/error-codes.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 
-/** Logs etcd's hints for the error, followed by a fatal line with the reason. */
+/**
+ * Logs etcd's hints for the error, followed by a fatal line with the reason. etcd advises a new token after any failed
+ * discovery. We leave that out where the token is fine, or where its cluster may be running, and the error has better advice.
+ */
 export function logStartFailure(error: Error, config: NodeConfig, logger: Logger): void {
   const token = { "discovery-token": config.discovery };
   const code = error instanceof RefusedError ? error.code : undefined;
@@ -18,8 +20,7 @@ export function logStartFailure(error: Error, config: NodeConfig, logger: Logger
   } else if (config.discovery !== "" && code === "duplicate_name") {
     logger.warn({ ...token, error }, "member with duplicated name has already been registered");
     logger.warn("cURL the discovery token URL for details");
-    logger.warn("do not reuse discovery token; generate a new one to bootstrap a cluster");
-  } else if (config.discovery !== "" && TOKEN_ERRORS.has(code)) {
+  } else if (config.discovery !== "" && code === "cluster_full") {
     logger.warn({ ...token, error }, "failed to bootstrap; discovery token was already used");
     logger.warn("do not reuse discovery token; generate a new one to bootstrap a cluster");
   } else {
@@ -28,14 +29,3 @@ export function logStartFailure(error: Error, config: NodeConfig, logger: Logger
   // etcd ends almost every failed start with the same line, but that would mislead if discovery has not even begun.
   logger.fatal({ error }, hasCode(error, "data_dir") ? MSG.dataDirUnusable : MSG.discoveryFailed);
 }
-
-/** A missing token is not among them. Its cluster may be running, and a new token would start an empty one. */
-const TOKEN_ERRORS = new Set<ErrorCode | undefined>([
-  "bad_endpoint",
-  "cluster_full",
-  "duplicate_url",
-  "member_removed",
-  "refused_by_service",
-  "size_bad",
-  "value_malformed",
-]);

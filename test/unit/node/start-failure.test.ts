@@ -33,7 +33,6 @@ test.each([
     [
       "warn: member with duplicated name has already been registered",
       "warn: cURL the discovery token URL for details",
-      "warn: do not reuse discovery token; generate a new one to bootstrap a cluster",
     ],
   ],
   [
@@ -43,6 +42,9 @@ test.each([
       "warn: do not reuse discovery token; generate a new one to bootstrap a cluster",
     ],
   ],
+  ["refused_by_service", ["warn: failed to start etcd"]],
+  ["duplicate_url", ["warn: failed to start etcd"]],
+  ["member_removed", ["warn: failed to start etcd"]],
   ["token_unknown", ["warn: failed to start etcd"]],
   ["local_name", ["warn: failed to start etcd"]],
 ] as const)("the start failure %s with a discovery token logs etcd's lines", (code, lines) => {
