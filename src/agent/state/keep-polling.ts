@@ -102,16 +102,18 @@ export async function keepPolling(
 
 /**
  * Announces that this machine has exited, because the token would otherwise show it as joining for minutes. The
- * announcement is public, so it only quotes an `incompatible` error.
+ * announcement is public, so it only quotes errors that name nothing private. A founder with a taken name or address
+ * never registers, so this is the only way for its token's page to show that.
  */
 export async function announceExit(
   local: LocalState,
-  { code, problem }: RefusedError,
+  { code, problem, message }: RefusedError,
   signal: AbortSignal,
 ): Promise<void> {
-  if (local.activity.type !== "waiting" || local.data !== undefined) return;
-  const reason =
-    code === "incompatible" ? `it has exited: ${problem}` : "it has exited with an error; see its log";
+  const isDuplicate = code === "duplicate_name" || code === "duplicate_url";
+  if ((local.activity.type !== "waiting" && !isDuplicate) || local.data !== undefined) return;
+  const quoted = isDuplicate ? message : code === "incompatible" && problem;
+  const reason = quoted ? `it has exited: ${quoted}` : "it has exited with an error; see its log";
   local.activity = { type: "waiting", reason };
   const clock = local.machine.clock(signal);
   const announcer = new Announcer(local.token, clock);

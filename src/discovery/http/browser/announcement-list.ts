@@ -25,9 +25,18 @@ const BADGES: Readonly<Record<Announcement["kind"], Parameters<typeof badge>>> =
  * @param now Milliseconds since 1970.
  */
 export function renderAnnouncementList(cluster: TokenCluster, now: number): Markup | undefined {
-  const rows = listAnnouncements(cluster, now).map(
-    ({ name, peerUrls, kind, reason, time }) =>
-      html`<li class="here"><b>${name}</b><span class="url">${truncate(peerUrls.join(" "), URLS_LENGTH_MAX)}</span><small class="hint">${reason} · ${renderTimeAgo(time, now)}</small>${badge(...BADGES[kind])}</li>`,
-  );
+  // A machine that has corrected its name or address no longer recognises its announcement, and so cannot withdraw it.
+  const isOutdated = ({ kind, name, peerUrls, time }: Announcement): boolean =>
+    kind === "waiting" &&
+    cluster.kind === "signed" &&
+    cluster.members.some(
+      (it) => it.registeredAt > time && (it.name === name) !== (it.peerUrls[0] === peerUrls[0]),
+    );
+  const rows = listAnnouncements(cluster, now)
+    .filter((it) => !isOutdated(it))
+    .map(
+      ({ name, peerUrls, kind, reason, time }) =>
+        html`<li class="here"><b>${name}</b><span class="url">${truncate(peerUrls.join(" "), URLS_LENGTH_MAX)}</span><small class="hint">${reason} · ${renderTimeAgo(time, now)}</small>${badge(...BADGES[kind])}</li>`,
+    );
   return rows.length === 0 ? undefined : html`<ol class="members">${rows}</ol>`;
 }
