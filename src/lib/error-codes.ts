@@ -69,8 +69,6 @@ export type RejectionCode =
   | "member_unknown"
   | "member_moved"
   | "sealed"
-  /** A v3 member is waiting and would not notice the deletion. */
-  | "waited_for"
   | "too_many_removals"
   // access and administration
   /** The key is missing or wrong. */

@@ -261,6 +261,7 @@ export async function diagnosePeers(
         : sick.flatMap(({ peerURLs }) => peerURLs),
     peers,
     strangers,
+    founded: isOpenToken ? members : [],
     identity: disk?.identity,
     isIncomplete,
     srvDomain,

@@ -238,6 +238,7 @@ async function diagnoseFounders(
       ? queryTokenAsMember(config, launch, options)
       : queryTokenV3(discoveryV3, options.timeoutMs));
     found = diagnoseToken(token, facts, self, {
+      protocol: discoveryV3 === undefined ? "v2" : "v3",
       usedDataDirs: data === undefined ? [] : [data.dataDir],
       fallsBackToProxy:
         config.discoveryFallback === "proxy" &&

@@ -34,6 +34,9 @@ export const REFUSAL_OPEN_MS = 7 * 86_400_000;
 /** The TTL of a DNS token's records, and so the time that its owner has to wait after an edit. */
 export const DNS_TOKEN_TTL_SECONDS = 30;
 
+/** The service has no real cluster or member ID, so its v3 headers have "quorate" in ASCII for both. */
+export const SERVICE_ID = 0x71_75_6f_72_61_74_65n;
+
 // Our tools recognise a discovery service by the next two texts, because the protocols have no field for that.
 
 /** Begins the gRPC error for a call that only a real etcd would serve. */

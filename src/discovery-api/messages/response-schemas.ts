@@ -99,6 +99,7 @@ export const STATUS_REFUSAL = defineObject<status.StatusRefusal>({
   name: describe(TEXT, "the member's name, or empty"),
   address: describe(TEXT, "the client's address"),
   reason: describe(TEXT, "the error that the client got"),
+  resolved: describeOptional(v.boolean(), "true if the rejection no longer needs attention"),
 });
 
 export const STATUS_ANNOUNCEMENT = defineObject<status.StatusAnnouncement>({

@@ -47,6 +47,7 @@ export interface StatusRefusal {
   readonly name: string;
   readonly address: string;
   readonly reason: string;
+  readonly resolved?: boolean | undefined;
 }
 
 /** A machine's own statement that it is waiting or has a problem. */

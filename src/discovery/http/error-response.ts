@@ -1,6 +1,7 @@
 /** Turns errors into responses: etcd's JSON wherever etcd may be the client, and otherwise plain text or a page. */
 
 import type { ErrorHandler } from "hono";
+import { CHECK_TOKEN } from "#discovery-api/messages/boot-advice.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { describeForClient } from "../registry/store.ts";
@@ -31,7 +32,15 @@ export function handleUnknownPath({ discovery, urls }: HttpServices, pages: Brow
   return (c) => {
     if (wantsPage(c)) return pages.serveNotFound(c);
     const baseUrl = urls.getBaseUrl(c);
-    const cause = `no such path: ${baseUrl}/ lists the paths, and a token has 32 lower-case hex digits; for a new cluster, get one: ${formatNewTokenCommand(baseUrl)}`;
+    if (c.req.path === "/new/_config/size") {
+      const advice = `run \`${formatNewTokenCommand(baseUrl)}\` once, and give every member the URL that it prints`;
+      return v2Error(
+        "keyNotFound",
+        `/new creates tokens and is not a discovery URL; ${advice}`,
+        discovery.tokens.baseIndex,
+      );
+    }
+    const cause = `no such path: ${baseUrl}/ lists the paths, and a token has 32 lower-case hex digits; ${CHECK_TOKEN}; for a new cluster, get one: ${formatNewTokenCommand(baseUrl)}`;
     return v2Error("keyNotFound", cause, discovery.tokens.baseIndex);
   };
 }

@@ -4,7 +4,9 @@
  *
  * The error messages do not name the rejected member, because logs, lists and pages show its name next to them.
  */
-import { type Protocol, type TokenMember } from "./cluster.ts";
+import { adviseOnTaken, describeRemoval } from "#discovery-api/messages/boot-advice.ts";
+import { type FoundingCluster, listRegisteredVoters, type Protocol, type TokenMember } from "./cluster.ts";
+import { computeDiscoveryMemberId } from "./member-id.ts";
 import {
   isLocalOnly,
   isLoopbackAddress,
@@ -12,8 +14,10 @@ import {
   type PeerUrl,
   parseKnownUrls,
   toCanonicalUrl,
+  toUrlTexts,
 } from "./peer-url.ts";
 import { rejectRequest } from "./rejection.ts";
+import { tokenToV3Name } from "./v3-name.ts";
 
 const PROTOCOL_NAMES: Readonly<Record<Protocol, string>> = {
   v2: "a discovery URL (v2)",
@@ -22,6 +26,7 @@ const PROTOCOL_NAMES: Readonly<Record<Protocol, string>> = {
 
 /** The member that is trying to register. */
 export interface NewMember {
+  readonly id: string;
   readonly protocol: Protocol;
   readonly name: string;
   readonly peerUrls: readonly PeerUrl[];
@@ -32,17 +37,20 @@ export interface NewMember {
 }
 
 /** @throws RefusedError protocol_mismatch, scheme_mismatch, name_taken, url_taken, loopback_url or discovery_url_mismatch. */
-export function checkConflicts(newMember: NewMember, members: readonly TokenMember[]): void {
+export function checkConflicts(newMember: NewMember, cluster: FoundingCluster): void {
+  const members = listRegisteredVoters(cluster);
   // This check comes first, because name and URL conflicts would only mislead a member on the wrong protocol.
   checkSameProtocol(newMember, members);
   for (const member of members) {
-    checkNameIsFree(newMember, member);
+    checkNameIsFree(newMember, member, cluster);
     const urls = parseKnownUrls(member.peerUrls);
-    checkUrlsAreFree(newMember, member, urls);
-    checkLoopback(newMember, member, urls);
+    checkUrlsAreFree(newMember, member, urls, cluster);
+    checkLoopback(newMember, member, urls, cluster);
     checkUrlSpelling(newMember, member);
   }
-  if (members[0] !== undefined) checkSchemes(newMember, members[0]);
+  if (members[0] === undefined) return;
+  checkSchemes(newMember, members[0], cluster);
+  if (newMember.protocol === "v3") checkTokenSpelling(newMember, members[0], cluster);
 }
 
 /**
@@ -73,20 +81,45 @@ export function describeMemberByName({ name }: { readonly name: string }): strin
   return `member ${JSON.stringify(name)}`;
 }
 
-function checkNameIsFree(newMember: NewMember, member: TokenMember): void {
+function checkNameIsFree(newMember: NewMember, member: TokenMember, cluster: FoundingCluster): void {
   if (newMember.name !== member.name) return;
+  // With the same peer URLs, only the discovery URL can have changed the ID, for example because the service has moved.
+  if (cluster.kind === "open" && toUrlTexts(newMember.peerUrls).join() === member.peerUrls.join())
+    rejectRequest(
+      "discovery_url_mismatch",
+      `${describeMemberByName(member)} has already registered this peer URL, but with another spelling of the discovery URL or token`,
+      {
+        advice: `${describeRemoval(member)}; do the same for each member that has the old spelling, because etcd derives member IDs from it`,
+      },
+    );
   rejectRequest("name_taken", `the name ${JSON.stringify(member.name)} is taken by ${member.peerUrls[0]}`, {
-    advice: "give each member a unique --name",
+    advice:
+      cluster.kind === "open"
+        ? adviseOnTaken("name", member, isFromSameMachine(newMember, member))
+        : "give each member a unique --name",
   });
 }
 
-function checkUrlsAreFree(newMember: NewMember, member: TokenMember, theirs: readonly PeerUrl[]): void {
+/** @throws RefusedError url_taken. */
+export function checkUrlsAreFree(
+  newMember: Pick<NewMember, "peerUrls" | "from">,
+  member: TokenMember,
+  theirs: readonly PeerUrl[],
+  cluster: FoundingCluster,
+): void {
   const taken = new Set(theirs.map(toCanonicalUrl));
   const clash = newMember.peerUrls.find((url) => taken.has(toCanonicalUrl(url)));
   if (clash === undefined) return;
   rejectRequest("url_taken", `the peer URL ${clash.text} is taken by ${describeMemberByName(member)}`, {
-    advice: "give each member unique --initial-advertise-peer-urls",
+    advice:
+      cluster.kind === "open"
+        ? adviseOnTaken("url", member, isFromSameMachine(newMember, member))
+        : "give each member unique --initial-advertise-peer-urls",
   });
+}
+
+function isFromSameMachine({ from }: Pick<NewMember, "from">, member: TokenMember): boolean {
+  return from !== "" && isSameMachine(from, member.from);
 }
 
 /**
@@ -94,7 +127,12 @@ function checkUrlsAreFree(newMember: NewMember, member: TokenMember, theirs: rea
  * addresses, or if one of them advertises an external address. A host name proves nothing, since it may resolve to
  * loopback.
  */
-function checkLoopback(newMember: NewMember, member: TokenMember, theirs: readonly PeerUrl[]): void {
+function checkLoopback(
+  newMember: NewMember,
+  member: TokenMember,
+  theirs: readonly PeerUrl[],
+  cluster: FoundingCluster,
+): void {
   const ours = newMember.peerUrls.find(isLocalOnly);
   const other = theirs.find(isLocalOnly);
   if (ours === undefined && other === undefined) return;
@@ -113,24 +151,24 @@ function checkLoopback(newMember: NewMember, member: TokenMember, theirs: readon
   rejectRequest(
     "loopback_url",
     `${describeMemberByName(member)} advertises ${other?.text}, which only its own machine can reach`,
-    { advice: `${describeRestart(member)} with --initial-advertise-peer-urls that the others can reach` },
+    {
+      advice: `${describeRestart(member, cluster)} with --initial-advertise-peer-urls that the others can reach`,
+    },
   );
 }
 
-/** Says how to correct a member that has already registered. */
-function describeRestart({ protocol, id }: TokenMember): string {
-  return protocol === "v3"
-    ? "get a new token, and start that member"
-    : `delete that member (id ${id}), and start it`;
+/** Says how to correct a member that has already registered. A signed registration replaces its machine's earlier one. */
+function describeRestart(member: TokenMember, { kind }: FoundingCluster): string {
+  return kind === "open" ? describeRemoval(member) : "restart that member";
 }
 
 /** etcd sends the cluster's data to an `http://` peer URL without asking for a certificate, whatever its own flags demand. */
-function checkSchemes(newMember: NewMember, first: TokenMember): void {
+function checkSchemes(newMember: NewMember, first: TokenMember, cluster: FoundingCluster): void {
   const ours = formatSchemes(newMember.peerUrls);
   const theirs = formatSchemes(parseKnownUrls(first.peerUrls));
   if (ours === theirs) return;
   rejectRequest("scheme_mismatch", `${describeMemberByName(first)} advertises ${theirs}, not ${ours}`, {
-    advice: `use ${theirs} in --initial-advertise-peer-urls, so that no founder gets the data without TLS; if the mistake is that member's, ${describeRestart(first)} with ${ours}`,
+    advice: `use ${theirs} in --initial-advertise-peer-urls, so that no founder gets the data without TLS; if the mistake is that member's, ${describeRestart(first, cluster)} with ${ours}`,
   });
 }
 
@@ -145,6 +183,22 @@ function checkUrlSpelling(newMember: NewMember, member: TokenMember): void {
   rejectRequest(
     "discovery_url_mismatch",
     `${describeMemberByName(member)} uses the discovery URL ${member.discoveryUrl}, not ${newMember.discoveryUrl}`,
-    { advice: "use exactly the same URL on every member, because etcd derives member IDs from it" },
+    { advice: adviseOnSpelling("URL", member) },
   );
+}
+
+/** etcd drops a trailing slash from a v3 token's keys, but not from the text that it hashes, so only the IDs reveal it. */
+function checkTokenSpelling(newMember: NewMember, first: TokenMember, { token }: FoundingCluster): void {
+  const withSlash = `${tokenToV3Name(token)}/`;
+  const hasSlash = computeDiscoveryMemberId(toUrlTexts(newMember.peerUrls), withSlash) === newMember.id;
+  if (hasSlash === (computeDiscoveryMemberId(first.peerUrls, withSlash) === first.id)) return;
+  rejectRequest(
+    "discovery_url_mismatch",
+    `${describeMemberByName(first)} uses the token ${hasSlash ? "without" : "with"} a trailing slash`,
+    { advice: adviseOnSpelling("--discovery-token", first) },
+  );
+}
+
+function adviseOnSpelling(setting: string, member: TokenMember): string {
+  return `use exactly the same ${setting} on every member, because etcd derives member IDs from it; if the mistake is that member's, ${describeRemoval(member)} with the right one`;
 }

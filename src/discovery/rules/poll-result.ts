@@ -3,6 +3,7 @@
  * event can therefore be lost between a read and a poll, even across a restart. Pure.
  */
 import type { MemberId, OpenCluster, TokenMember } from "./cluster.ts";
+import { hasSeenRemoved } from "./remove-member.ts";
 
 export type PollResult =
   | { readonly type: "event"; readonly member: TokenMember }
@@ -29,9 +30,6 @@ export function findPollResult(
     const removed = cluster.removed.some((gone) => gone.id === id && gone.removedIndex >= waitIndex);
     return removed ? { type: "stale" } : { type: "none" };
   }
-  const counted = cluster.removed.some(
-    (gone) => gone.createdIndex < waitIndex && waitIndex <= gone.removedIndex,
-  );
-  if (counted) return { type: "stale" };
+  if (hasSeenRemoved(cluster, waitIndex)) return { type: "stale" };
   return member === undefined ? { type: "none" } : { type: "event", member };
 }

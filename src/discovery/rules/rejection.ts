@@ -1,5 +1,6 @@
 /** The errors with which the service rejects a request. Pure. */
 
+import { CHECK_TOKEN } from "#discovery-api/messages/boot-advice.ts";
 import type { RejectionCode } from "#lib/error-codes.ts";
 import { type AdviceOptions, RefusedError } from "#lib/errors.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
@@ -22,7 +23,8 @@ export class TokenGoneError extends RefusedError {
   }
 
   formatWithAdvice(baseUrl: string, isSigned = false): string {
-    if (!isSigned) return `${this.message}; ${TokenGoneError.formatAdvice(baseUrl)}`;
+    const check = this.code === "token_unknown" ? `${CHECK_TOKEN}; ` : "";
+    if (!isSigned) return `${this.message}; ${check}${TokenGoneError.formatAdvice(baseUrl)}`;
     return this.code === "token_deleted"
       ? `${this.message}; if the cluster is running, bring it back with \`quorate adopt --join-url JOIN_URL\`; only for a new cluster, get a new one with \`quorate new --signed\``
       : `${this.message}; a running cluster creates it again with its next report, or with \`quorate adopt --join-url JOIN_URL\``;

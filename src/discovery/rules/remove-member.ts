@@ -9,7 +9,11 @@ export const REMOVALS_MAX = 1000;
 
 /**
  * Deletes a member of an incomplete cluster. Uses one index.
- * @throws RefusedError member_unknown, sealed, waited_for, too_many_removals.
+ *
+ * A waiting v2 client can be forced to reread the token. etcd's v3 client cannot, and ignores deletions, so it would
+ * complete a list of its own that has the deleted member. It therefore gets no further events (`hasSeenRemoved`), and can
+ * never start. So that it does not become a dead voter, it loses its registration too, until it is restarted.
+ * @throws RefusedError member_unknown, sealed, too_many_removals.
  */
 export function removeMember(
   cluster: OpenCluster,
@@ -29,14 +33,6 @@ export function removeMember(
       `cannot delete ${describeMemberByName(member)} because the cluster is complete (${cluster.size} of ${cluster.size})`,
       { advice: "a complete token keeps its founders, even if the cluster has removed them" },
     );
-  // A waiting v2 client can be forced to reread the token. A v3 client would keep counting the deleted member.
-  const waiting = cluster.members.find(({ protocol }) => protocol === "v3");
-  if (waiting !== undefined)
-    rejectRequest(
-      "waited_for",
-      `${describeMemberByName(member)} cannot be deleted: ${describeMemberByName(waiting)} uses v3 discovery, which ignores deletions`,
-      { advice: "delete the token and restart all members with a new one" },
-    );
   if (cluster.removed.length >= REMOVALS_MAX)
     rejectRequest(
       "too_many_removals",
@@ -45,13 +41,31 @@ export function removeMember(
         advice: "get a new token",
       },
     );
-  const removed = { id, createdIndex: member.createdIndex, removedIndex: nextIndex, from };
+  const others = cluster.members.filter((candidate) => candidate !== member);
+  const dropped = [member, ...others.filter(({ protocol }) => protocol === "v3")];
+  const removed = dropped.map((it) => ({
+    id: it.id,
+    createdIndex: it.createdIndex,
+    removedIndex: nextIndex,
+    from,
+  }));
   return {
     member,
     cluster: {
       ...cluster,
-      members: cluster.members.filter((candidate) => candidate !== member),
-      removed: [...cluster.removed, removed],
+      members: others.filter(({ protocol }) => protocol !== "v3"),
+      removed: [...cluster.removed, ...removed],
     },
   };
+}
+
+/** Whether a client that has seen the events before `nextIndex` counts a member that is now deleted. */
+export function hasSeenRemoved({ removed }: OpenCluster, nextIndex: number): boolean {
+  return removed.some((gone) => gone.createdIndex < nextIndex && nextIndex <= gone.removedIndex);
+}
+
+/** Counts the v3 members that were dropped with the last deleted member, and that have not registered again. */
+export function countDropped({ removed, members }: OpenCluster): number {
+  const dropped = removed.filter((gone) => gone.removedIndex === removed.at(-1)?.removedIndex).slice(1);
+  return dropped.filter(({ id }) => !members.some((member) => member.id === id)).length;
 }

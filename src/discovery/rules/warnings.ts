@@ -13,6 +13,7 @@ import { findFollowWarnings } from "./follow/follow-warnings.ts";
 import { isFollowable } from "./follow/known-members.ts";
 import { isPaused, PAUSED_WARNING } from "./paused-token.ts";
 import { formatAuthority, isLocalOnly, type PeerUrl, parseKnownUrls } from "./peer-url.ts";
+import { countDropped } from "./remove-member.ts";
 import type { Rules } from "./rule-inputs.ts";
 import { listProtection } from "./signed/list-protection.ts";
 import { getStoredReport } from "./signed/stored-messages.ts";
@@ -25,7 +26,12 @@ const cache = new WeakMap<TokenCluster, readonly string[]>();
 
 /** Returns the warnings about a cluster's size and voting members. */
 export function listTokenWarnings(rules: Rules, cluster: TokenCluster): readonly string[] {
-  if (cluster.kind === "open" && !cluster.isCustom && cluster.members.length === 0 && !cluster.isPaused)
+  if (
+    cluster.kind === "open" &&
+    !cluster.isCustom &&
+    cluster.members.length + cluster.removed.length === 0 &&
+    !cluster.isPaused
+  )
     return findSizeWarnings(cluster.size);
   const warnings = cache.get(cluster) ?? findWarnings(rules, cluster);
   cache.set(cluster, warnings);
@@ -37,8 +43,14 @@ function findWarnings(rules: Rules, cluster: TokenCluster): readonly string[] {
     withUrls,
   );
   const fault = getStoredReport(cluster)?.health?.healingFault;
+  const dropped = cluster.kind === "open" && !isComplete(cluster) ? countDropped(cluster) : 0;
   return [
     ...(isPaused(cluster) ? [PAUSED_WARNING] : []),
+    ...(dropped === 0
+      ? []
+      : [
+          `${plural(dropped, "other member")} with --discovery-token had counted the member that was removed, and must register again; restart ${dropped === 1 ? "it" : "them"} with the same settings`,
+        ]),
     ...(fault === undefined ? [] : [`a new machine could not replace a member: ${fault}`]),
     ...(isFollowable(cluster) ? findFollowWarnings(rules, cluster) : []),
     ...findSizeWarnings(getWantedSize(cluster)),

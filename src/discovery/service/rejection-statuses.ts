@@ -40,7 +40,6 @@ const STATUSES = {
   member_unknown: ["keyNotFound", Code.notFound],
   member_moved: ["conflict", Code.failedPrecondition],
   sealed: ["readOnly", Code.failedPrecondition],
-  waited_for: ["readOnly", Code.failedPrecondition],
   too_many_removals: ["readOnly", Code.failedPrecondition],
   dns_only: ["readOnly", Code.failedPrecondition],
   not_editable: ["readOnly", Code.failedPrecondition],

@@ -5,6 +5,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { SERVICE_ID } from "#discovery-api/messages/protocol.ts";
 import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import { type ResponseHeader, ResponseHeaderSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
@@ -121,9 +122,6 @@ export function toV3KeyValue({ key, value, revision }: V3Pair): KeyValue {
     version: 1n,
   });
 }
-
-/** The service has no real cluster or member ID, so both are "quorate" in ASCII. */
-const SERVICE_ID = 0x71_75_6f_72_61_74_65n;
 
 /** Returns the header of a response. `revision` is the token's last index. */
 export function buildV3Header(revision: number): ResponseHeader {

@@ -2,6 +2,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
+import { CHECK_TOKEN } from "#discovery-api/messages/boot-advice.ts";
 import {
   type PutRequest,
   type PutResponse,
@@ -192,19 +193,30 @@ function rejectMissing(token: Token, found: Exclude<TokenLookup, { type: "live" 
   if (found.type === "gone") return rejectMissingToken(found.tombstone);
   const name = tokenToV3Name(token) ?? token;
   const lastPart = name.slice(name.lastIndexOf("/") + 1);
+  const howToCreate = `create it: etcdctl put /_etcd/registry/${quoteForShell(name)}/_config/size 3`;
   if (/^https?:\//.test(name) && isMintedToken(lastPart)) {
     return rejectRequest("token_unknown", "expected a token, not a discovery URL", {
       advice: `use --discovery-token ${quoteForShell(lastPart)}`,
     });
   }
+  if (lastPart === "new" || lastPart.startsWith("new?"))
+    return rejectRequest("token_unknown", "/new creates tokens and is not a token", {
+      advice: `run \`${formatNewTokenCommand(url)}\` once, and give every member the last part of the URL that it prints`,
+    });
+  // Creating a custom token under a mistyped name would leave this member waiting alone.
+  if (!isMintedToken(token) && /^[0-9a-f]{16,}$/i.test(lastPart))
+    return rejectRequest(
+      "token_unknown",
+      "no such token, and a token from /new has 32 lower-case hex digits",
+      {
+        advice: `${CHECK_TOKEN}; if you chose it yourself, ${howToCreate}`,
+      },
+    );
   // `/new` cannot create a custom token, so that case needs different advice.
   return isMintedToken(token)
     ? rejectMissingToken(undefined)
     : rejectRequest("token_unknown", "this custom token does not exist or has expired", {
-        advice: TokenGoneError.formatAdvice(
-          url,
-          `create it: etcdctl put /_etcd/registry/${quoteForShell(name)}/_config/size 3`,
-        ),
+        advice: TokenGoneError.formatAdvice(url, howToCreate),
       });
 }
 

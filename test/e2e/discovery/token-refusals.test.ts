@@ -79,7 +79,9 @@ describe.concurrent.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_name, f
     const advertised = ["--initial-advertise-peer-urls", started.first.peerUrl];
     const flags = [...started.flags, ...advertised];
     const twin = await startMember(lab, etcd, { name: "twin", flags });
-    expect(await waitForFailure(twin)).toMatch(DUPLICATE);
+    expect(await waitForFailure(twin)).toMatch(
+      /209: Invalid field \(the peer URL \S+ is taken by member .*first/,
+    );
     await joinTwoMore(lab, etcd, started);
   });
 

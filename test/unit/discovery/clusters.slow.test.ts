@@ -128,7 +128,7 @@ test("etcd exits with a useful message for an unknown token, or a duplicate name
     return outcome.type === "exit" ? outcome.message : outcome.type;
   };
   expect(await exit(member(`${harness.url}/${"0".repeat(32)}`, 1))).toBe(
-    `100: Key not found (no such token: it was never created here, or expired long ago; if the cluster is running, replace this member (see ${harness.url}/docs/bootstrap/members#replace-a-failed-member); only for a new cluster, get a new token: curl '${harness.url}/new?size=3') [${selectByStore({ sqlite: 2, etcd: 1 })}]`,
+    `100: Key not found (no such token: it was never created here, or expired long ago; check that the token is exactly the one that the other members have; if the cluster is running, replace this member (see ${harness.url}/docs/bootstrap/members#replace-a-failed-member); only for a new cluster, get a new token: curl '${harness.url}/new?size=3') [${selectByStore({ sqlite: 2, etcd: 1 })}]`,
   );
   const first = discover(member(url, 1));
   await expect.poll(async () => (await harness.discovery.tokens.stats()).members, { interval: 5 }).toBe(1);

@@ -6,6 +6,7 @@ import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/membership/join-r
 import type { ClusterFacts, MemberFacts } from "#discovery-api/health/facts.ts";
 import { judgeCluster, type Verdict } from "#discovery-api/health/judge-cluster.ts";
 import { LEADER_CHANGES_MIN, LEADER_CHANGES_PER_HOUR_MAX } from "#discovery-api/health/thresholds.ts";
+import { adviseOnWrongFounder } from "#discovery-api/messages/boot-advice.ts";
 import { toNumber } from "#etcd-api/proto/codec.ts";
 import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { type Member, MemberSchema, type StatusResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
@@ -127,7 +128,8 @@ function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpo
       // Only a founder has a name before it has started.
       if (!input.isOpenToken || facts.addedAt === undefined || member.name === "") return facts;
       const predicate = `has never started at ${facts.addedAt}, but already counts toward the quorum`;
-      return { ...facts, cause: { code: "member_unstarted", predicate, advice: START_LATE_FOUNDER } };
+      const advice = `if that peer URL is wrong, ${adviseOnWrongFounder(facts.id)}; otherwise ${START_LATE_FOUNDER}`;
+      return { ...facts, cause: { code: "member_unstarted", predicate, advice } };
     }),
     alarms: responding.flatMap(({ status }) => parseAlarms(status.errors)),
   });

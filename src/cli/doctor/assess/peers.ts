@@ -2,6 +2,8 @@
 
 import { describeProbeFailure, type ProbeFailure } from "#cli/support/server-probe.ts";
 import { checkClocks, checkVersions } from "#discovery-api/health/check-machines.ts";
+import { adviseOnWrongFounder } from "#discovery-api/messages/boot-advice.ts";
+import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { Metadata } from "#etcd-api/proto/metadata.ts";
 import { plural } from "#lib/plural.ts";
@@ -34,6 +36,8 @@ export interface PeersInput {
   readonly sick?: readonly string[];
   /** The peers at whose addresses another cluster answers. They count as missing, and the caller reports them. */
   readonly strangers?: readonly PeerFacts[];
+  /** The members of an open token's running cluster. */
+  readonly founded?: readonly Member[];
 }
 
 export const MUTE: readonly string[] = ["refused", "silent", "unresponsive"];
@@ -94,7 +98,14 @@ const formatVersions = (responding: readonly RespondingPeer[]): string =>
 function assessPeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
   const { connection, answer, reason, url } = peer;
   const label = formatPeer(peer);
-  if (connection.type !== "connected") return [explainConnectionFailure(connection, peer)];
+  if (connection.type !== "connected") {
+    const finding = explainConnectionFailure(connection, peer);
+    const member = input.founded?.find(({ peerUrls }) => peerUrls.includes(url));
+    if (member === undefined || !["refused", "silent", "unknownHost"].includes(connection.type))
+      return [finding];
+    const fix = `if that peer URL is wrong, ${adviseOnWrongFounder(formatId(member.id))}; otherwise ${finding.fix}`;
+    return [{ ...finding, fix }];
+  }
   const { shown } = connection;
   const certificate =
     shown === undefined || input.isAutoTls

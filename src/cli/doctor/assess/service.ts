@@ -37,6 +37,8 @@ export interface ServiceFacts {
   readonly otherSpelling: readonly string[];
   /** The names of the founders that may register although they are listed, because they have never started. */
   readonly unconfirmed?: readonly string[];
+  /** The registrations' IDs by name. */
+  readonly ids?: ReadonlyMap<string, string>;
 }
 
 /**
@@ -81,7 +83,7 @@ export function* assessTokenService(
     yield (isWaiting ? error : warning)(
       "registration_refused",
       `the service rejected ${name || "a member"} from ${address} at ${time}: ${why}`,
-      "correct that member's settings and restart it; `quorate doctor -- etcd …` on its machine checks them",
+      "follow the advice in that message, and restart the member; `quorate doctor -- etcd …` on its machine checks them",
     );
   }
 }

@@ -7,6 +7,7 @@ import {
   SEE_REPLACEMENT,
   SEE_START_OVER,
 } from "#discovery-api/client/registration/rules.ts";
+import { adviseOnTaken, adviseOnWrongFounder, CHECK_TOKEN } from "#discovery-api/messages/boot-advice.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
@@ -41,7 +42,7 @@ export type TokenFacts =
   /** The member needs gRPC, but only HTTP reaches the service. */
   | { readonly type: "noGrpc"; readonly reason: string }
   /** The settings do not name a token. */
-  | { readonly type: "invalid"; readonly reason: string }
+  | { readonly type: "invalid"; readonly reason: string; readonly advice?: string | undefined }
   /** The service does not know the token. */
   | { readonly type: "unknown"; readonly explanation?: string | undefined }
   /** The server is not a discovery service. */
@@ -108,6 +109,8 @@ export interface ExaminedMember extends AdvertisedMember {
 
 /** How the token is going to be used. */
 export interface TokenUse {
+  /** The examined member's protocol. */
+  readonly protocol?: "v2" | "v3";
   /** The data directories that already have a log. */
   readonly usedDataDirs?: readonly string[];
   /** True if the examined member runs quorate's proxy when the cluster is full. */
@@ -181,7 +184,7 @@ function explainReadFailure(
     case "noGrpc":
       return describeMissingGrpc(error, facts.reason);
     case "invalid":
-      return error("token_url", facts.reason, "use the URL that `quorate new` prints");
+      return error("token_url", facts.reason, facts.advice ?? "use the URL that `quorate new` prints");
     case "unknown": {
       const next = hasSelf
         ? MISSING_TOKEN_ADVICE
@@ -191,7 +194,7 @@ function explainReadFailure(
       return error(
         "token_unknown",
         "the token does not exist: it has expired, was deleted, is mistyped, or was lost with the service's data",
-        `check the URL; ${next}`,
+        hasSelf ? next : `${CHECK_TOKEN}; ${next}`,
       );
     }
     case "foreign":
@@ -228,7 +231,7 @@ function assessFound(
   const names = members.map(({ name }) => name).toSorted();
   const newcomer = missing > 0 && self !== undefined && !names.includes(self.name) ? self : undefined;
   const proxies = values.slice(size).flatMap(parseListedMembers);
-  const own = assessSelf(members, missing, self, service?.unconfirmed ?? []);
+  const own = assessSelf(members, missing, self, service, use);
   const becomesProxy = use.fallsBackToProxy === true && own[0]?.code === "token_full";
   // The founders may have been replaced since.
   const present =
@@ -324,12 +327,19 @@ function assessSelf(
   members: readonly AdvertisedMember[],
   missing: number,
   self: ExaminedMember | undefined,
-  unconfirmed: readonly string[],
+  { unconfirmed = [], ids }: Partial<ServiceFacts> = {},
+  { protocol = "v2" }: TokenUse = {},
 ): readonly Finding[] {
-  if (self === undefined || self.mayReturn) return [];
+  if (self === undefined) return [];
   const isSame = ({ urls }: AdvertisedMember): boolean =>
     urls.toSorted().join() === self.urls.toSorted().join();
   const registration = members.find(isSame);
+  const toHolder = ({ name }: AdvertisedMember) => ({ id: ids?.get(name) ?? "ID", protocol });
+  if (registration !== undefined && registration.name !== self.name && missing > 0) {
+    const what = `the peer URL ${self.urls.join(", ")} is already registered for ${registration.name}`;
+    return [error("duplicate_url", what, adviseOnTaken("url", toHolder(registration), false))];
+  }
+  if (self.mayReturn) return [];
   if (registration?.name === self.name && unconfirmed.includes(self.name)) return [];
   if (registration !== undefined && missing === 0) {
     return [
@@ -346,7 +356,9 @@ function assessSelf(
       error(
         "name_taken",
         `the name ${self.name} is already registered for ${namesake.urls.join(", ")}`,
-        "give this member a unique --name",
+        missing > 0
+          ? adviseOnTaken("name", toHolder(namesake), false)
+          : `if that is this member with a wrong peer URL, ${adviseOnWrongFounder(toHolder(namesake).id)}; otherwise give this member a unique --name`,
       ),
     ];
   }

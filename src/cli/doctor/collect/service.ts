@@ -62,6 +62,7 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
       otherSpelling: members
         .filter(({ from, id, peer_urls }) => from && id !== formatId(computeMemberId(peer_urls, spelling)))
         .map(({ name }) => name),
+      ids: new Map(members.map(({ name, id }) => [name, id])),
       unconfirmed: members.filter(({ unconfirmed }) => unconfirmed).map(({ name }) => name),
     };
   } catch (failure) {
@@ -119,13 +120,14 @@ async function toFollowedFacts(status: TokenStatus): Promise<FollowedFacts> {
 
 /**
  * Returns the refusals that still matter. A refusal is left out if the same name has registered since, or if the
- * cluster has completed or reported since, or if it is over a week old.
+ * cluster has completed or reported since, or if it is over a week old. Only newer services mark those as resolved.
  */
 function listOpenRefusals({ members, state, signed, refusals }: TokenStatus): readonly StatusRefusal[] {
   const completedAt =
     state === "complete" ? members.findLast(({ role }) => role === "member")?.registered_at : "";
   return refusals.filter(
-    ({ time, name }) =>
+    ({ time, name, resolved }) =>
+      resolved !== true &&
       Date.now() - Date.parse(time) <= REFUSAL_OPEN_MS &&
       time >= (signed?.reported_at ?? completedAt ?? "") &&
       !members.some((member) => member.name === name && (member.registered_at ?? "") > time),

@@ -115,6 +115,8 @@ async function classifyRpcFailure(
   config: DiscoveryV3Config,
   timeoutMs: number,
 ): Promise<TokenFacts> {
+  const [, mistake, advice] = /^((?:expected a token|\/new creates tokens)[^;]*); (.*)/.exec(reason) ?? [];
+  if (mistake !== undefined) return { type: "invalid", reason: mistake, advice };
   if (code === Code.notFound) return { type: "unknown", explanation: explainMissingToken(reason) };
   const service = code === Code.failedPrecondition ? toHttpService(config, timeoutMs) : undefined;
   const dnsToken = service && (await queryDnsToken(service));

@@ -1,4 +1,5 @@
 /** The checks and errors that the v2 and v3 discovery clients share. Pure. */
+import { CHECK_TOKEN } from "#discovery-api/messages/boot-advice.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { createDuplicateNameError, createDuplicateUrlError, readMemberValue } from "./initial-cluster.ts";
@@ -21,7 +22,7 @@ export const SEE_START_OVER = "see `quorate docs troubleshoot/repair start-over`
  * cluster, the result is an empty cluster. So this advice always comes first.
  */
 const REPLACE_IF_RUNNING = `if the cluster is running, replace this member (${SEE_REPLACEMENT})`;
-export const MISSING_TOKEN_ADVICE = `${REPLACE_IF_RUNNING}; only for a new cluster, get a new token with \`quorate new\``;
+export const MISSING_TOKEN_ADVICE = `${CHECK_TOKEN}; ${REPLACE_IF_RUNNING}; only for a new cluster, get a new token with \`quorate new\``;
 export const LOST_DATA_ADVICE = `${REPLACE_IF_RUNNING}; only if it never had a quorum, start over with a new token (${SEE_START_OVER})`;
 
 /** Other members have filled the cluster. */
@@ -61,16 +62,23 @@ export function toRegistrationProgress(size: number, members: readonly Registrat
 }
 
 /**
- * Throws if another member has this member's name or URL, because registering it again would make the token unusable
- * for all members.
+ * Returns an error if another member has this member's name or URL. Most services would store such a registration, which
+ * makes the token unusable for all members. quorate's rejects it and shows it on the token's page, so there it is sent.
  */
-export function checkNoConflict(self: Registrant, members: readonly Registration[]): void {
+export function findConflict(self: Registrant, members: readonly Registration[]): RefusedError | undefined {
   for (const { value } of members) {
     for (const { name, url } of readMemberValue(value)) {
-      if (name === self.name) throw createDuplicateNameError(name, [url], self.peerUrls);
-      if (self.peerUrls.includes(url)) throw createDuplicateUrlError(url, name, self.name);
+      if (name === self.name) return createDuplicateNameError(name, [url], self.peerUrls);
+      if (self.peerUrls.includes(url)) return createDuplicateUrlError(url, name, self.name);
     }
   }
+  return undefined;
+}
+
+/** Returns a conflict's error with the service's text, whose advice is better because it knows both registrations. */
+export function withServiceReason({ code }: RefusedError, reason: string): RefusedError {
+  const found = code === "duplicate_name" ? "found duplicate name" : "cluster has duplicate url";
+  return new RefusedError(code, `discovery: ${found}: ${reason}`);
 }
 
 export function createMemberRemovedError(name: string): RefusedError {

@@ -83,7 +83,8 @@ export async function registerV2(
     reported = now;
     switch (step.type) {
       case "request":
-        if (step.request.type === "register") watcher.registering?.();
+        // The mark of a conflicting attempt would let a later start take over the other member's registration.
+        if (step.request.type === "register" && !step.request.isConflicting) watcher.registering?.();
         step = registration.onResponse(await sendV2(service, step.request), Math.random());
         break;
       case "pause":

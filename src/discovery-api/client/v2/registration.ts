@@ -8,6 +8,7 @@
  * that watch has succeeded. Otherwise it could lose its data and start a second time with the same ID.
  */
 
+import { describeRemoval } from "#discovery-api/messages/boot-advice.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { must, unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
@@ -19,13 +20,14 @@ import {
 } from "../registration/initial-cluster.ts";
 import {
   ClusterFullError,
-  checkNoConflict,
   createDuplicateIdError,
   createMemberRemovedError,
+  findConflict,
   MISSING_TOKEN_ADVICE,
   type Registrant,
   type RegistrationProgress,
   toRegistrationProgress,
+  withServiceReason,
 } from "../registration/rules.ts";
 import {
   createBadEndpointError,
@@ -33,6 +35,7 @@ import {
   type NodeResponse,
   type TokenNode,
   type TokenResponse,
+  type UnconfirmedFounders,
   V2_ERROR,
   type V2Listing,
 } from "./response.ts";
@@ -41,7 +44,7 @@ export type TokenRequest =
   /** Reads the size, and then the members. */
   | { readonly type: "read" }
   | { readonly type: "readUnconfirmed" }
-  | { readonly type: "register"; readonly id: string; readonly value: string }
+  | { readonly type: "register"; readonly id: string; readonly value: string; readonly isConflicting?: true }
   | { readonly type: "watchSelf"; readonly id: string; readonly waitIndex: number }
   | { readonly type: "watchPeers"; readonly waitIndex: number };
 
@@ -87,6 +90,8 @@ export class V2Registration {
   /** True if this process has taken over the registration of an earlier one, which may have started. */
   #before = false;
   #hasWatchedSelf = false;
+  /** Set if the last member list has this member's name or URL in another registration. */
+  #conflict: RefusedError | undefined;
   #pauses = 0;
 
   constructor(request: RegistrationRequest) {
@@ -131,7 +136,9 @@ export class V2Registration {
           this.#pauses = 0;
           return this.#onListing(response);
         case "unconfirmed":
-          return this.#onUnconfirmed(response.ids.includes(this.#id));
+          if (this.#conflict === undefined) return this.#onUnconfirmed(response);
+          if (response.isQuorate !== true) throw this.#conflict;
+          return this.#send({ type: "register", id: this.#id, value: this.#value, isConflicting: true });
         default:
           return unreachable(response);
       }
@@ -174,6 +181,8 @@ export class V2Registration {
     // The service cannot store anything right now, for example because its disk is full or it has no leader.
     if (errorCode === V2_ERROR.raftInternal) return this.#tryAgain(message, random);
     if (errorCode === V2_ERROR.eventIndexCleared) return this.#readAgain();
+    if (this.#conflict !== undefined && this.#pending.type === "register")
+      throw withServiceReason(this.#conflict, response.cause);
     if (errorCode !== V2_ERROR.nodeExists || this.#pending.type !== "register")
       throw new RefusedError("refused_by_service", message);
     // An earlier attempt probably succeeded although its response was lost. The list will show it.
@@ -199,12 +208,19 @@ export class V2Registration {
   }
 
   /** Continues for a member that is listed, although this process has not seen its registration succeed. */
-  #onUnconfirmed(isUnconfirmed: boolean): RegistrationStep {
+  #onUnconfirmed({ ids, isQuorate }: UnconfirmedFounders): RegistrationStep {
     // The member has never started. Only quorate says so, and it accepts a second PUT.
-    if (isUnconfirmed) return this.#send({ type: "register", id: this.#id, value: this.#value });
+    if (ids.includes(this.#id)) return this.#send({ type: "register", id: this.#id, value: this.#value });
     this.#before = !this.#mayHaveRegistered;
-    if (this.#before && this.#request.earlierRegistration === "rejected")
-      throw createDuplicateIdError(this.#id, `${this.#value} registered before`);
+    if (this.#before && this.#request.earlierRegistration === "rejected") {
+      const problem = `${this.#value} registered before`;
+      if (isQuorate !== true || this.#nodes.length >= this.#size)
+        throw createDuplicateIdError(this.#id, problem);
+      const removal = describeRemoval({ id: this.#id, protocol: "v2" });
+      throw new RefusedError("duplicate_url", `discovery: cluster has duplicate url: ${problem}`, {
+        advice: `if that was this member, ${removal}; otherwise give each member a unique --name and peer URL`,
+      });
+    }
     return this.#watchSelf(must(this.#findOwn(), () => "the member is not listed").createdIndex);
   }
 
@@ -213,23 +229,24 @@ export class V2Registration {
     this.#size = size;
     this.#nodes = response.members;
     const own = this.#findOwn();
+    const voters = this.#getVoters();
+    const observes = this.#request.role === "observer";
+    const isNew = !observes && this.#registeredIndex === undefined && own?.value !== this.#value;
+    this.#conflict = isNew && voters.length < size ? findConflict(this.#request, voters) : undefined;
+    if (this.#conflict !== undefined) return this.#send({ type: "readUnconfirmed" });
     if (own !== undefined && own.value !== this.#value)
       throw createDuplicateIdError(this.#id, `${own.value} has that ID`);
     if (own !== undefined && this.#registeredIndex === undefined)
       return this.#send({ type: "readUnconfirmed" });
     if (own !== undefined && !this.#hasWatchedSelf) return this.#watchSelf(own.createdIndex);
-    const voters = this.#getVoters();
-    const observes = this.#request.role === "observer";
     if (voters.length >= size && !observes && (own === undefined || !voters.includes(own)))
       throw new ClusterFullError(voters);
     if (voters.length >= size) return this.#complete();
     const listedIndex = response.index ?? Math.max(0, ...this.#nodes.map((node) => node.modifiedIndex));
     if (observes) return this.#send({ type: "watchPeers", waitIndex: listedIndex + 1 });
     // Never register twice: some services count a second PUT as another member.
-    if (own === undefined && this.#registeredIndex === undefined) {
-      checkNoConflict(this.#request, voters);
+    if (own === undefined && this.#registeredIndex === undefined)
       return this.#send({ type: "register", id: this.#id, value: this.#value });
-    }
     if (own === undefined && listedIndex >= (this.#registeredIndex ?? 0)) {
       throw createMemberRemovedError(this.#request.name);
     }

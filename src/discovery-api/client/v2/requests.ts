@@ -59,8 +59,9 @@ export function sendV2(service: TokenService, request: TokenRequest): Promise<To
 async function readUnconfirmed(service: TokenService): Promise<TokenResponse> {
   try {
     const status = await requestStatus(service);
-    const members = matchesSchema(TOKEN_STATUS, status) ? status.members : [];
-    return { type: "unconfirmed", ids: members.filter((each) => each.unconfirmed).map(({ id }) => id) };
+    if (!matchesSchema(TOKEN_STATUS, status)) return { type: "unconfirmed", ids: [] };
+    const ids = status.members.filter((each) => each.unconfirmed).map(({ id }) => id);
+    return { type: "unconfirmed", ids, isQuorate: true };
   } catch (error) {
     service.signal?.throwIfAborted();
     if (error instanceof EnvironmentError) return { type: "unavailable", reason: error.message, error };

@@ -55,6 +55,7 @@ export type V2Failure =
 export interface UnconfirmedFounders {
   readonly type: "unconfirmed";
   readonly ids: readonly string[];
+  readonly isQuorate?: boolean;
 }
 
 export type TokenResponse = NodeResponse | V2Listing | UnconfirmedFounders | V2Failure;

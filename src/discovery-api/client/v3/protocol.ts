@@ -19,13 +19,14 @@ import {
 } from "../registration/initial-cluster.ts";
 import {
   ClusterFullError,
-  checkNoConflict,
   createDuplicateIdError,
   createMemberRemovedError,
+  findConflict,
   MISSING_TOKEN_ADVICE,
   type Registrant,
   type RegistrationProgress,
   toRegistrationProgress,
+  withServiceReason,
 } from "../registration/rules.ts";
 import { pause, type RegistrationMark, type TokenProtocol } from "../registration/token-protocol.ts";
 import type { DiscoveryV3Config } from "./config.ts";
@@ -175,22 +176,29 @@ class V3Registration {
   }
 
   /** Registers this member. Returns false if an earlier process of this node has already done so. */
-  async #register({ size, members }: List): Promise<boolean> {
+  async #register({ size, members, isQuorate }: List): Promise<boolean> {
     const { rpc, mark } = this.#tools;
     this.#hasRegistered = true;
     const own = members.find(({ key }) => key === this.#ownKey);
-    if (own === undefined) checkNoConflict(this.#request, members.slice(0, size));
-    else if (own.value !== this.#ownValue) throw createDuplicateIdError(this.#id, `${own.value} has that ID`);
-    else if (mark.exists()) return false;
-    // The cluster is complete, so this member may have voted before it lost its data.
-    else if (members.length >= size) throw createDuplicateIdError(this.#id, `${own.value} registered before`);
-    mark.put();
+    const isNew = own?.value !== this.#ownValue && members.length < size;
+    const conflict = isNew ? findConflict(this.#request, members) : undefined;
+    if (conflict !== undefined && isQuorate !== true) throw conflict;
+    if (conflict === undefined && own !== undefined) {
+      if (own.value !== this.#ownValue) throw createDuplicateIdError(this.#id, `${own.value} has that ID`);
+      if (mark.exists()) return false;
+      // The cluster is complete, so this member may have voted before it lost its data.
+      if (members.length >= size) throw createDuplicateIdError(this.#id, `${own.value} registered before`);
+    }
+    // The mark of a conflicting attempt would let a later start take over the other member's registration.
+    if (conflict === undefined) mark.put();
     for (;;) {
       try {
         await rpc.put(this.#ownKey, this.#ownValue);
         this.#failures = 0;
         return true;
       } catch (error) {
+        if (conflict !== undefined && error instanceof RpcError && isFinalRejection(error))
+          throw withServiceReason(conflict, error.message);
         await this.#backOff("register member", error);
         // A service at its limits only accepts founders, so stop trying if the cluster has filled up.
         if (error instanceof RpcError && error.code === Code.resourceExhausted) await this.#check();

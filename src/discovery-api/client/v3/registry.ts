@@ -1,5 +1,5 @@
 /** A token's keys in the v3 protocol, and its addresses for the requests that quorate adds over HTTP. */
-import { join } from "node:path/posix";
+import { resolve } from "node:path/posix";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
 import { buildTokenUrl } from "../http/token-url.ts";
 import type { DiscoveryV3Config } from "./config.ts";
@@ -12,6 +12,7 @@ export interface V3Listing {
   readonly revision: number;
   /** In the order of registration, including those beyond the size. */
   readonly members: readonly RegistryPair[];
+  readonly isQuorate?: boolean | undefined;
 }
 
 /** Runs `readRegistry` on a connection of its own. @throws RpcError, or the errors of `openDiscoveryRpc`. */
@@ -28,15 +29,15 @@ export async function readRegistry(
   const folder = getRegistryFolder(token);
   const [size] = (await rpc.range(`${folder}/_config/size`)).pairs;
   if (size === undefined) return undefined;
-  const { revision, pairs } = await rpc.range(`${folder}/members`, `${folder}/membert`);
+  const { revision, pairs, isQuorate } = await rpc.range(`${folder}/members`, `${folder}/membert`);
   const members = pairs
     .filter((pair) => isMemberPair(folder, pair))
     .toSorted((a, b) => a.createRevision - b.createRevision);
-  return { size: size.value, revision, members };
+  return { size: size.value, revision, members, isQuorate };
 }
 
-/** Returns the common prefix of a token's keys, `/_etcd/registry/TOKEN`. */
-export const getRegistryFolder = (token: string): string => join("/_etcd/registry", token);
+/** Returns the common prefix of a token's keys, `/_etcd/registry/TOKEN`. Like etcd, it drops a trailing slash. */
+export const getRegistryFolder = (token: string): string => resolve("/_etcd/registry", `./${token}`);
 
 /** Like etcd, the client skips a key that holds no `NAME=URL`. */
 export const isMemberPair = (folder: string, { key, value }: RegistryPair): boolean =>

@@ -4,6 +4,7 @@
  */
 
 import { createSecureContext } from "node:tls";
+import { SERVICE_ID } from "#discovery-api/messages/protocol.ts";
 import { KEEPALIVE_MS_MIN } from "#etcd-api/client/grpc-channel.ts";
 import { type GrpcCallOptions, GrpcClient, type GrpcClientOptions } from "#etcd-api/client/grpc-client.ts";
 import { retryCall } from "#etcd-api/client/retry-call.ts";
@@ -34,7 +35,11 @@ export interface DiscoveryRpc {
   range(
     key: string,
     rangeEnd?: string,
-  ): Promise<{ readonly revision: number; readonly pairs: readonly RegistryPair[] }>;
+  ): Promise<{
+    readonly revision: number;
+    readonly pairs: readonly RegistryPair[];
+    readonly isQuorate?: boolean;
+  }>;
   /** Stores a value. @throws RpcError, after which the value may still have been stored. */
   put(key: string, value: string): Promise<void>;
   /** Watches a range. It always ends by throwing RpcError, even when `signal` aborts. */
@@ -111,7 +116,11 @@ class GrpcDiscovery implements DiscoveryRpc {
     const { header, kvs } = await this.#withFailover((options) =>
       this.#client.call(KV.method.range, request, options),
     );
-    return { revision: toNumber(header?.revision ?? 0n), pairs: kvs.map(toRegistryPair) };
+    return {
+      revision: toNumber(header?.revision ?? 0n),
+      pairs: kvs.map(toRegistryPair),
+      isQuorate: header?.clusterId === SERVICE_ID,
+    };
   }
 
   async put(key: string, value: string): Promise<void> {

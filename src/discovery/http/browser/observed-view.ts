@@ -3,6 +3,7 @@
 import { html } from "hono/html";
 import { describeAnswers } from "#discovery/rules/fleet.ts";
 import type { RunningCluster } from "#discovery-api/messages/admin-api.ts";
+import { adviseOnWrongFounder } from "#discovery-api/messages/boot-advice.ts";
 import type {
   ObservedCondition,
   ObservedState,
@@ -16,6 +17,7 @@ import { renderTimeAgo } from "./time-text.ts";
 
 /** Members choose their names, versions and URLs, so longer ones are truncated. */
 const TEXT_LENGTH_MAX = 200;
+const BANNERS_MAX = 3;
 const BADGES: Readonly<Record<ObservedCondition, Parameters<typeof badge>>> = {
   answers: ["good", "Answers"],
   down: ["bad", "Down"],
@@ -62,6 +64,33 @@ export function renderUnobservedBanner(observed: StatusObserved | undefined): Ma
   if (observed?.problem === undefined) return "";
   const title = "This service does not know whether the members are running";
   return banner("neutral", title, formatMessageHtml(observed.problem));
+}
+
+/**
+ * Lists the founders of a running cluster that have never answered. A founder with a wrong peer URL can even join,
+ * because it dials the others, but they can never send it a snapshot.
+ */
+export function listMissingFounders(
+  observed: StatusObserved | undefined,
+  founders: readonly { readonly id: string }[],
+): readonly StatusObservedMember[] {
+  if (observed?.state !== "healthy" && observed?.state !== "degraded") return [];
+  const conditions = observed.source === "service" ? ["unstarted", "unknown"] : ["unstarted"];
+  return observed.members
+    .filter(({ id, condition }) => conditions.includes(condition) && founders.some((it) => it.id === id))
+    .slice(0, BANNERS_MAX);
+}
+
+export function renderMissingFounder({ id = "", name, peer_urls, condition }: StatusObservedMember): Markup {
+  const [fault, otherwise] =
+    condition === "unstarted"
+      ? ["has never started", "start it, and do what its log says"]
+      : ["has joined, but has never answered this service", "check the firewall in between"];
+  const advice = adviseOnWrongFounder(id)
+    .split("`")
+    .map((part, at) => (at % 2 === 0 ? part : html`<code>${part}</code>`));
+  const text = html`If its peer URL ${shorten(peer_urls.join(" "))} is wrong, ${advice}. Otherwise, ${otherwise}.`;
+  return banner("warning", `${shorten(name)} ${fault}`, text);
 }
 
 export function renderObservedRow(member: StatusObservedMember): Markup {

@@ -83,7 +83,7 @@ test("every unknown token gets the same 404 error", async () => {
   const { app, createToken, put } = await openHarness();
   await createToken();
   const cause =
-    "no such token: it was never created here, or expired long ago; if the cluster is running, replace this member (see http://localhost/docs/bootstrap/members#replace-a-failed-member); only for a new cluster, get a new token: curl 'http://localhost/new?size=3'";
+    "no such token: it was never created here, or expired long ago; check that the token is exactly the one that the other members have; if the cluster is running, replace this member (see http://localhost/docs/bootstrap/members#replace-a-failed-member); only for a new cluster, get a new token: curl 'http://localhost/new?size=3'";
   const miss = {
     errorCode: 100,
     message: "Key not found",

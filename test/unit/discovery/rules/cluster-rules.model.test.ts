@@ -38,6 +38,7 @@ class Model {
     const place = this.nodes.findIndex((node) => node.id === id);
     const held = this.nodes[place];
     if (held !== undefined) {
+      if (!this.sealed && held.name !== name && held.url === url) return "url_taken";
       if (held.name !== name || held.url !== url) return "member_exists";
       if (this.sealed && place < this.size && held.answered) return "member_exists";
       held.answered = place >= this.size;
@@ -45,7 +46,7 @@ class Model {
     }
     if (this.nodes.length < this.size) {
       for (const node of this.nodes) {
-        if (node.name === name) return "name_taken";
+        if (node.name === name) return node.url === url ? "discovery_url_mismatch" : "name_taken";
         if (node.url === url) return "url_taken";
       }
     }

@@ -26,6 +26,7 @@ import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { getPhase } from "#discovery/rules/phase.ts";
 import { REMOVALS_MAX, removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
+import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import {
   BASE_URL,
   catchRejection,
@@ -346,10 +347,8 @@ describe("registering the same id again", () => {
     expect(catchRejection(() => register(complete, requestV3(1))).code).toBe("member_exists");
   });
 
-  test.each([
-    ["before", withRegistrations(newCluster(3), request(1))],
-    ["after", newCompleteCluster(3)],
-  ])("with another value %s completion is rejected, naming the member that has the id", (_when, cluster) => {
+  test("with another value after completion is rejected, naming the member that has the id", () => {
+    const cluster = newCompleteCluster(3);
     const error = catchRejection(() =>
       register(cluster, request(1, { value: "other=http://10.0.0.1:2380" })),
     );
@@ -372,9 +371,40 @@ describe("a new registration", () => {
   test("is rejected for another member's name, naming it and its holder once", () => {
     const error = catchRejection(() => register(one, request(2, { value: `m1=${getNodeUrl(2)}` })));
     expect(error.code).toBe("name_taken");
-    expect(error.message).toBe(
-      'the name "m1" is taken by http://10.0.0.1:2380; give each member a unique --name',
+    expect(error.problem).toBe('the name "m1" is taken by http://10.0.0.1:2380');
+    expect(error.advice).toMatch(/^give each member a unique --name; but if that is this member/);
+  });
+
+  test.each([
+    ["peer URL", request(2, { value: `m1=${getNodeUrl(2)}`, from: getNodeAddress(1) }), "name_taken"],
+    ["name", request(1, { value: `other=${getNodeUrl(1)}` }), "url_taken"],
+  ])("with a corrected %s is first told to remove its earlier registration", (setting, corrected, code) => {
+    const error = catchRejection(() => register(one, corrected));
+    expect(error.code).toBe(code);
+    expect(error.advice).toMatch(
+      new RegExp(
+        `^that is probably this member with its earlier ${setting}, .*DELETE DISCOVERY_URL/${getNodeId(1)}`,
+      ),
     );
+  });
+
+  test("of the same member after the service has moved blames the discovery URL", () => {
+    const error = catchRejection(() => register(one, request(1, { id: getNodeId(2) })));
+    expect(error.code).toBe("discovery_url_mismatch");
+    expect(error.advice).toContain(`DELETE DISCOVERY_URL/${getNodeId(1)}`);
+  });
+
+  test.each([
+    ["", "/", "without"],
+    ["/", "", "with"],
+  ])("with a v3 token that ends in %j only accepts the same spelling", (first, other, word) => {
+    const spell = (n: number, end: string): RegisterRequest =>
+      request(n, { protocol: "v3", id: computeDiscoveryMemberId([getNodeUrl(n)], TOKEN + end) });
+    const cluster = withRegistrations(newCluster(3), spell(1, first));
+    expect(catchRejection(() => register(cluster, spell(2, other))).problem).toContain(
+      `${word} a trailing slash`,
+    );
+    expect(register(cluster, spell(2, first)).created).toBe(true);
   });
 
   test.each(["http://10.0.0.1:2380", "HTTP://10.0.0.1:02380"])("is rejected for a taken URL: %s", (url) => {
@@ -410,7 +440,7 @@ describe("a new registration", () => {
     const error = catchRejection(() => register(local, request(2, { value })));
     expect(error.code).toBe("loopback_url");
     expect(error.message).toContain('member "m1"');
-    expect(error.message).toContain("delete that member");
+    expect(error.message).toContain(`curl -X DELETE DISCOVERY_URL/${getNodeId(1)}`);
   });
 
   test("is accepted for a loopback URL when all members are on one machine", () => {
@@ -590,11 +620,14 @@ describe("mixing v2 and v3 discovery", () => {
     expect(register(cluster, request(2))).toMatchObject({ created: true, role: "proxy" });
   });
 
-  test("does not allow a v3 member to be deleted", () => {
-    const cluster = withRegistrations(newCluster(3), v3(1));
-    expect(catchRejection(() => removeMember(cluster, v3(1).id, { now: NOW, nextIndex: 9 })).code).toBe(
-      "waited_for",
-    );
+  test("deleting a v3 member drops the others, and warns until they are back", () => {
+    const before = withRegistrations(newCluster(3), v3(1), v3(2));
+    const { cluster } = removeMember(before, v3(1).id, { now: NOW, nextIndex: 9 });
+    expect(cluster.members).toEqual([]);
+    expect(listTokenWarnings(rules(), cluster)).toEqual([
+      expect.stringMatching(/^1 other member .* restart it/),
+    ]);
+    expect(listTokenWarnings(rules(), withRegistrations(cluster, v3(2)))).toEqual([]);
   });
 });
 

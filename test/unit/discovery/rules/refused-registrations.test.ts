@@ -103,3 +103,41 @@ test("a refusal on a complete token is no longer open after a week, because the 
   expect(listOpenRefusals(cluster, weekLater)).toHaveLength(1);
   expect(listOpenRefusals(cluster, weekLater + 1)).toEqual([]);
 });
+
+test.each([
+  ["name", "name_taken", "m1=http://10.0.0.2:2380"],
+  ["name and peer URL", "loopback_url", "default=http://localhost:2380"],
+] as const)("a refusal closes when its member registers with another %s", (_what, code, value) => {
+  const refusals = [toRefusedRegistration(request(2, { value }), new RefusedError(code, "x"), NOW - 1)];
+  const listOpen = (n: number) =>
+    listOpenRefusals({ ...withRegistrations(newCluster(3), request(n)), refusals }, NOW);
+  expect(listOpen(3)).toEqual(refusals);
+  expect(listOpen(2)).toEqual([]);
+});
+
+test("a founder's refusal closes when its cluster is seen to have started or replaced it", () => {
+  const cluster = newCompleteCluster(3);
+  const refusals = [toRefusedRegistration(request(1), new RefusedError("member_exists", "x"), NOW + 1)];
+  const countOpen = (change: object): number => {
+    const members = cluster.members.map(({ id, name, peerUrls }, at) => ({
+      id,
+      name,
+      peerUrls,
+      clientUrls: ["http://h:2379"],
+      isLearner: false,
+      ...(at === 0 && change),
+    }));
+    const reached = members.flatMap(({ peerUrls }) => peerUrls);
+    const observation = {
+      state: "seen",
+      members,
+      reached,
+      down: [],
+      foreign: [],
+      absent: [],
+      seenAt: NOW + 2,
+    } as const;
+    return listOpenRefusals({ ...cluster, refusals, observation }, NOW + 3).length;
+  };
+  expect([{ clientUrls: [] }, {}, { id: "abc" }].map(countOpen)).toEqual([1, 0, 0]);
+});

@@ -224,7 +224,7 @@ describe("a v3 registration", () => {
     const tryPut = (key: string, value: string, fields = {}): Promise<string> =>
       client.catchStatus(client.put(key, value, fields));
     expect(await tryPut(v3.getMemberKey(1), `other=${getPeerUrl(1)}`)).toMatch(
-      /^6 the id .* belongs to member "m1"/,
+      /^9 the peer URL .* is taken by member "m1"/,
     );
     expect(await tryPut(v3.getMemberKey(2), `m1=${getPeerUrl(2)}`)).toMatch(
       /^9 .*give each member a unique --name/,
@@ -287,13 +287,24 @@ describe("with v2 and v3 on one token,", () => {
     ]);
   });
 
-  test("a v3 member cannot be deleted through v2", async () => {
+  test("a v3 watch that has counted a deleted member never gets a complete list", async () => {
     const v3 = await openV3Harness();
-    await v3.join(1);
+    for (const n of [1, 2]) await v3.join(n);
+    const readNext = async (): Promise<bigint> =>
+      ((await v3.client.range(members(v3))).header?.revision ?? 0n) + 1n;
+    const startRevision = await readNext();
+    const outdated = startWatch(v3, { startRevision });
+    await outdated.next();
     const id = v3.getMemberKey(1).split("/").at(-1);
-    const response = await v3.app.request(`${v2Url(v3)}/${id}`, { method: "DELETE" });
-    expect(response.status).toBe(403);
-    expect(await response.text()).toContain("delete the token");
+    expect((await v3.app.request(`${v2Url(v3)}/${id}`, { method: "DELETE" })).status).toBe(200);
+    const current = startWatch(v3, { startRevision: await readNext() });
+    await current.next();
+    await v3.join(3);
+    const resumed = startWatch(v3, { startRevision });
+    await resumed.next();
+    expect(events(v3, await current.next())).toEqual([expect.stringContaining("=m3=")]);
+    for (const watch of [outdated, resumed])
+      expect(await Promise.race([watch.next(), watch.ended])).toMatch(/^14 a registration .* was removed/);
   });
 });
 

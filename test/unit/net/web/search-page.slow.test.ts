@@ -39,6 +39,15 @@ test.for([
   expect(links.slice(0, 3)).toContainEqual(expect.stringMatching(expected));
 });
 
+test.for([
+  ["member with duplicated name has already been registered"],
+  ["discovery: found duplicate name"],
+  ["could not find valid cluster configuration"],
+] as const)("a search for %s finds that message's own entry first", async ([query]) => {
+  const [first] = (await renderSearch(query)).match(/(?<=<li><a href=")[^"]+/g) ?? [];
+  expect(first).toBe(`troubleshoot/etcd-errors#${query.replaceAll(/\W+/g, "-")}`);
+});
+
 test("a result highlights the match and escapes the text, and comments are not searched", async () => {
   spyOnBuilds();
   const page = new SearchPage();

@@ -18,6 +18,9 @@ const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
   [/,\n {2}"observed": \{\n.*?\n {2}\}|,"observed":\{(?:[^{}]|\{[^{}]*\})*\}/gs, ""],
   [/,\s*"client_endpoints": ?\[(?:\s*"[^"]*",?)*\s*\]/g, ""],
   [/,"running":\{[^{}]*\}/g, ""],
+  [/,\s*"resolved": ?true/g, ""],
+  // The advice for an unknown token begins with the likeliest cause.
+  [/check that the token is exactly the one that the other members have; /g, ""],
   // A waiting custom token now describes its lifetime as every other waiting token does.
   [
     /(?<=expire at \S+); new proxies [^"]*? restart without them(?=")/g,

@@ -211,12 +211,27 @@ describe("a member that repeats its v2 registration", () => {
     });
   });
 
-  test("fails with duplicate_id if its name has changed", () => {
+  test("fails with duplicate_url if its name has changed", () => {
     const service = new Service(2);
     service.put("a", "other=http://a:2380");
     expect(describeFailure(drive(new V2Registration(request("a")), service).step)).toMatch(
-      /^duplicate_id: discovery: found duplicate id: .* other=http:\/\/a:2380 has that ID/,
+      /^duplicate_url: .* http:\/\/a:2380 is advertised by "other"/,
     );
+  });
+
+  test("sends a conflicting registration to quorate's service, and reports its advice", () => {
+    const registration = new V2Registration(request("a"));
+    registration.start();
+    const members = [{ id: "1", value: "a=http://typo:2380", createdIndex: 2, modifiedIndex: 2 }];
+    registration.onResponse({ type: "listing", size: "3", members, index: 2 }, 0);
+    expect(registration.onResponse({ type: "unconfirmed", ids: [], isQuorate: true }, 0)).toMatchObject({
+      request: { type: "register", isConflicting: true },
+    });
+    const step = registration.onResponse(
+      { type: "rejected", errorCode: 209, message: "", cause: "remove it" },
+      0,
+    );
+    expect(describeFailure(step)).toBe("duplicate_name: discovery: found duplicate name: remove it");
   });
 });
 

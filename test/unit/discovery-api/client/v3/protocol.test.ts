@@ -303,10 +303,10 @@ describe("a member whose ID is already registered with a v3 token", () => {
     );
   });
 
-  test("fails with duplicate_id if the registered value differs", async () => {
+  test("fails with duplicate_url if the registered name differs", async () => {
     const registry = new Registry();
     registry.store(getMemberKey(1), `other=${getPeerUrl(1)}`);
-    expect((await catchRejection(register(registry))).code).toBe("duplicate_id");
+    expect((await catchRejection(register(registry))).code).toBe("duplicate_url");
   });
 
   test("fails with member_removed if the registration is then deleted", async () => {
