@@ -119,6 +119,9 @@ export interface ReportedAlarm {
   readonly type: string;
 }
 
+/** `on`: a member has a `--backup-to`. `declined`: none has, and one says `none`. `unset`: none has that flag at all. */
+export const BACKUP_SETTINGS = ["on", "declined", "unset"] as const;
+
 /** One member's check of all members. A report from an operator's command repeats the last one unchanged. */
 export interface Health {
   /** The time of the check, in milliseconds since 1970. */
@@ -135,6 +138,8 @@ export interface Health {
   readonly healingFault?: string | undefined;
   /** Says on which members the backups have failed, are overdue or have been switched off. */
   readonly backupFault?: string | undefined;
+  /** Absent if the agents that have answered do not tell. */
+  readonly backups?: (typeof BACKUP_SETTINGS)[number] | undefined;
 }
 
 /** The state of a running cluster. A resize is a report with another size. */

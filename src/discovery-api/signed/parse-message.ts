@@ -10,6 +10,7 @@ import { truncate } from "#lib/truncate.ts";
 import { MEMBER_HEALTHS } from "../health/member-health.ts";
 import {
   ANNOUNCEMENT_KINDS,
+  BACKUP_SETTINGS,
   type Health,
   MEMBER_STATES,
   type MemberHealth,
@@ -89,6 +90,7 @@ const HEALTH = defineObject<Health>({
   ),
   healingFault: v.optional(PRINTABLE),
   backupFault: v.optional(PRINTABLE),
+  backups: v.optional(defineChoice(BACKUP_SETTINGS)),
 });
 
 const SIGNED = {

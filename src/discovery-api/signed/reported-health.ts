@@ -20,6 +20,10 @@ export const REPORT_INTERVAL_MS = 300_000;
  * missed reports.
  */
 export const SILENT_AFTER_MS = REPORT_INTERVAL_MS + CLOCK_SKEW_MAX_MS;
+/** The agents read their token every 20 seconds, and give the leader another 40 to send the report that is due. */
+const OVERDUE_AFTER_MS = REPORT_INTERVAL_MS + 90_000;
+/** Once the last founder has registered, the members have this long to start and to send their first report. */
+export const FORMING_MS = 120_000;
 const YEAR_9999_MS = 253_370_764_800_000;
 
 /**
@@ -46,6 +50,8 @@ export interface ReportedVerdict extends Omit<Verdict, "state"> {
   readonly checkedAt: number | undefined;
   /** Whether the last check is recent enough to tell the health of each member. */
   readonly isRecent: boolean;
+  /** Whether the cluster has missed a report. It keeps its state until it counts as silent, but pages cast doubt on it. */
+  readonly isOverdue: boolean;
   /** The findings that the members' own ports could not reveal, such as a failed backup. */
   readonly relayed: readonly Finding[];
 }
@@ -54,6 +60,8 @@ export interface TokenMessages {
   readonly report: Report | undefined;
   /** When the report arrived. It caps the time of the check, in case the member's clock is ahead. */
   readonly reportedAt: number;
+  /** When the last founder registered. Undefined if some are missing. */
+  readonly completedAt?: number | undefined;
   /** The announcements that are still live. */
   readonly announcements: readonly Announcement[];
 }
@@ -64,7 +72,7 @@ export interface TokenMessages {
  * check follow the one about the silence.
  */
 export function judgeReport(messages: TokenMessages, now: number): ReportedVerdict {
-  const { report, reportedAt } = messages;
+  const { report, reportedAt, completedAt } = messages;
   const announcements = messages.announcements.filter((each) => !isCoveredBy(report, each));
   const health = report?.health;
   const checkedAt = health && Math.min(health.time, reportedAt);
@@ -96,8 +104,12 @@ export function judgeReport(messages: TokenMessages, now: number): ReportedVerdi
     alarms: health?.alarms ?? [],
     findings: relayed,
   });
-  const verdict = { ...judged, checkedAt, isRecent, relayed };
+  const isOverdue = report !== undefined && now - reportedAt >= OVERDUE_AFTER_MS;
+  const verdict = { ...judged, checkedAt, isRecent, isOverdue, relayed };
   if (isRecent) return verdict;
+  const isQuiet = faults.length === 0 && !isForming;
+  const isNew = report === undefined && completedAt !== undefined && now - completedAt < FORMING_MS;
+  if (isQuiet && isNew) return { ...verdict, state: "forming", findings: [] };
   const silence = createFinding(
     "cluster_silent",
     checkedAt === undefined
@@ -107,8 +119,7 @@ export function judgeReport(messages: TokenMessages, now: number): ReportedVerdi
   );
   // Without any check, the members are simply unknown, which is not worth a finding of its own.
   const findings = verdict.findings.filter(({ code }) => code !== "quorum_unknown");
-  if (faults.length === 0 && !isForming)
-    return { ...verdict, state: "silent", findings: [silence, ...findings] };
+  if (isQuiet) return { ...verdict, state: "silent", findings: [silence, ...findings] };
   return { ...verdict, findings: [...findings, silence] };
 }
 

@@ -4,10 +4,10 @@
  */
 
 import { ANNOUNCEMENT_TTL_MS } from "#discovery-api/signed/messages.ts";
-import { isCoveredBy, isFault, SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
+import { FORMING_MS, isCoveredBy, isFault, SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
 import type { TokenRecord } from "../rules/cluster.ts";
 import type { Amounts } from "../rules/footprint.ts";
-import { assessTokenHealth } from "../rules/phase.ts";
+import { assessTokenHealth, getFoundingEnd } from "../rules/phase.ts";
 import { getStoredReport, listAnnouncements } from "../rules/signed/stored-messages.ts";
 
 const NOTHING: Readonly<Amounts> = {
@@ -101,7 +101,8 @@ export function predictHealth(state: TokenRecord | undefined): HealthCourse | un
   const faultsUntil = Math.max(0, ...faults.map(({ time }) => time + ANNOUNCEMENT_TTL_MS));
   const verdict = assessTokenHealth(state, faultsUntil);
   if (verdict === undefined) return undefined;
-  const verdictUntil = verdict.checkedAt === undefined ? 0 : verdict.checkedAt + SILENT_AFTER_MS;
+  const formingUntil = verdict.state === "forming" ? (getFoundingEnd(state) ?? 0) + FORMING_MS : 0;
+  const verdictUntil = verdict.checkedAt === undefined ? formingUntil : verdict.checkedAt + SILENT_AFTER_MS;
   // Machines repeat their announcements, so those that are live at the newest one stand for the present.
   const isAnnouncedDown =
     faults.length > 0 && assessTokenHealth(state, faultsUntil - ANNOUNCEMENT_TTL_MS)?.state === "down";

@@ -57,5 +57,12 @@ export function assessTokenHealth(cluster: TokenCluster, now: number): ReportedV
   if (cluster.kind !== "signed" || (phase !== "unreported" && phase !== "running")) return undefined;
   const report = getStoredReport(cluster);
   const reportedAt = cluster.signed.reportedAt ?? 0;
-  return judgeReport({ report, reportedAt, announcements: listAnnouncements(cluster, now) }, now);
+  const announcements = listAnnouncements(cluster, now);
+  return judgeReport({ report, reportedAt, completedAt: getFoundingEnd(cluster), announcements }, now);
+}
+
+/** Returns when the last founder registered, or undefined if some are missing or the cluster has reported since. */
+export function getFoundingEnd(cluster: SignedCluster): number | undefined {
+  if (hasReported(cluster) || !isComplete(cluster)) return undefined;
+  return Math.max(...cluster.members.map(({ registeredAt }) => registeredAt));
 }

@@ -1,6 +1,6 @@
 /** Combines what the machines say about their backups, for a report and for a listing. Pure. */
 
-import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
+import { CLOCK_SKEW_MAX_MS, type Health } from "#discovery-api/signed/messages.ts";
 import { toReportedText } from "#discovery-api/signed/parse-message.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { ListedBackup, MachineStatus } from "../machine-status.ts";
@@ -56,6 +56,14 @@ export function areBackupsForgotten(
   );
 }
 
+/** @param members Undefined for a member whose agent has not answered. */
+export function findBackupSetting(members: readonly (MemberBackups | undefined)[]): Health["backups"] {
+  const conditions = members.map((each) => each?.condition);
+  if (conditions.some((each) => each === "current" || each === "failed" || each === "overdue")) return "on";
+  if (!conditions.every((each) => each === "declined" || each === "unset")) return undefined;
+  return conditions.includes("declined") ? "declined" : "unset";
+}
+
 /**
  * Finds the time of the newest backup, and the worst fault of any member.
  * @param members Undefined for a member whose agent has not answered.
@@ -68,9 +76,7 @@ export function summarizeBackups(
 ): BackupSummary {
   const listNames = (wanted: BackupCondition): readonly string[] =>
     members.flatMap((each) => (each?.condition === wanted ? [each.name] : []));
-  const declined = listNames("declined").length;
-  if (declined > 0 && declined + listNames("unset").length === members.length)
-    return { lastBackup: undefined, backupFault: undefined };
+  if (findBackupSetting(members) === "declined") return { lastBackup: undefined, backupFault: undefined };
 
   // Count only the backups that are encrypted with this token's secret, because it cannot read the others.
   const taken = members.map((each) => (each?.secretId === token.secretId ? each.lastAt : undefined));

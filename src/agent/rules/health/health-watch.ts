@@ -19,7 +19,12 @@ import { toReportedText } from "#discovery-api/signed/parse-message.ts";
 import { REPORT_INTERVAL_MS } from "#discovery-api/signed/reported-health.ts";
 import { formatProblem, type Problem } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { type BackupSummary, type MemberBackups, summarizeBackups } from "../backups/summarize-backups.ts";
+import {
+  type BackupSummary,
+  findBackupSetting,
+  type MemberBackups,
+  summarizeBackups,
+} from "../backups/summarize-backups.ts";
 
 /** How often the watching member checks the members' health. */
 const CHECK_MS = 6000;
@@ -214,6 +219,7 @@ export class HealthWatch {
       alarms,
       healingFault: fault && summarizeFault(fault),
       backupFault: this.#summarizeBackups(last, seen).backupFault,
+      backups: findBackupSetting(seen.map(({ backups }) => backups)),
     };
   }
 
@@ -267,5 +273,5 @@ function describeRoles(health: Health | undefined): string {
       [id, version, protection?.peer, protection?.client, isAgentSilent].join(" "),
     )
     .toSorted();
-  return JSON.stringify([health?.leader, versions]);
+  return JSON.stringify([health?.leader, versions, health?.backups]);
 }

@@ -4,6 +4,7 @@ import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { getStoredReport } from "#discovery/rules/signed/stored-messages.ts";
 import type { HealthCode } from "#discovery-api/health/finding.ts";
+import type { Health } from "#discovery-api/signed/messages.ts";
 import {
   findExpiry,
   getMemberCondition,
@@ -40,28 +41,71 @@ const STATES: Readonly<Record<ReportedVerdict["state"], [Tone, string]>> = {
   split: ["bad", "Split"],
   silent: ["warning", "Silent"],
 };
+const OVERDUE: [Tone, string] = ["warning", "Overdue"];
 const HARMFUL: readonly HealthCode[] = ["alarm_nospace", "alarm_corrupt", "lost_writes"];
 
 /** Returns a verdict's colour and label. */
-export function getHealthBadgeText({ state, findings }: ReportedVerdict): [Tone, string] {
-  const [tone, label] = STATES[state];
+export function getHealthBadgeText(verdict: ReportedVerdict): [Tone, string] {
+  const { state, findings } = verdict;
+  const [tone, label] = isDoubtful(verdict) ? OVERDUE : STATES[state];
   const isHarmful = state === "degraded" && findings.some(({ code }) => HARMFUL.includes(code));
   return [isHarmful ? "bad" : tone, label];
 }
 
-/** Says when the cluster's health was last checked, and when it was last backed up. */
-export function renderReportAge(
+/** Whether the verdict says that the cluster serves, although the report that would confirm it is missing. */
+function isDoubtful({ state, isRecent, isOverdue }: ReportedVerdict): boolean {
+  return isRecent && isOverdue && (state === "healthy" || state === "degraded");
+}
+
+/** Returns the colour and the heading of the cluster's page. */
+export function describeHealth(verdict: ReportedVerdict, now: number): [Tone, string] {
+  const [tone, label] = getHealthBadgeText(verdict);
+  if (!isDoubtful(verdict)) return [tone, `The cluster is ${label.toLowerCase()}`];
+  const minutes = Math.floor((now - (verdict.checkedAt ?? now)) / 60_000);
+  return [tone, `The cluster has not reported for ${minutes} minutes`];
+}
+
+/** Says when the cluster's health was last checked. */
+export function renderReportAge(verdict: ReportedVerdict, now: number): Markup {
+  const { state, checkedAt, findings } = verdict;
+  if (state === "forming" && findings.length === 0) return html`The members are starting.`;
+  if (checkedAt === undefined) return html`No member has reported the cluster&rsquo;s health.`;
+  const age = renderTimeAgo(checkedAt, now);
+  const doubt = "may be down, or unable to reach this service";
+  if (isDoubtful(verdict)) return html`It was ${state} ${age}, but ${doubt}.`;
+  return state === "silent" ? html`Last checked ${age}. The cluster ${doubt}.` : html`Checked ${age}.`;
+}
+
+/** Renders the state of the backups. The section is hidden until the cluster has reported its health. */
+export function renderBackupSection(
   cluster: TokenCluster,
-  { state, checkedAt }: ReportedVerdict,
+  verdict: ReportedVerdict,
+  root: string,
   now: number,
 ): Markup {
-  const { lastBackup } = getStoredReport(cluster) ?? {};
-  const backup =
-    lastBackup === undefined ? "No backup reported." : html`Last backup ${renderTimeAgo(lastBackup, now)}.`;
-  if (checkedAt === undefined) return html`No member has reported the cluster&rsquo;s health.`;
-  return state === "silent"
-    ? html`Last checked ${renderTimeAgo(checkedAt, now)}. The cluster may be down, or unable to reach this service. ${backup}`
-    : html`Checked ${renderTimeAgo(checkedAt, now)}. ${backup}`;
+  const { health, lastBackup } = getStoredReport(cluster) ?? {};
+  if (health === undefined) return html`<section id="backups" hidden></section>`;
+  // The only member that takes backups may be down, and then nobody reports that they have stopped.
+  const isKnown = health.backups === "on" || verdict.state === "healthy";
+  const isCurrent = isKnown && verdict.isRecent && !verdict.isOverdue;
+  const [tone, label, text] = describeBackups(health, lastBackup !== undefined, isCurrent);
+  const age = lastBackup === undefined ? "" : html` Last backup ${renderTimeAgo(lastBackup, now)}.`;
+  return html`<section id="backups" aria-labelledby="backups-heading"><div class="heading"><h2 id="backups-heading">Backups</h2>${badge(tone, label)}</div><p>${text}${age} <a href="${root}docs/cluster/backup">About backups</a></p></section>`;
+}
+
+function describeBackups(
+  { backups, backupFault }: Health,
+  hasBackup: boolean,
+  isCurrent: boolean,
+): [tone: Tone, label: string, text: Markup | string] {
+  if (backupFault !== undefined) return ["warning", "Failing", `At the last check, ${backupFault}.`];
+  if (backups === "declined")
+    return ["neutral", "Off", html`The members run with <code>--backup-to none</code>.`];
+  if (backups === "unset")
+    return ["warning", "Not set up", html`Set <code>--backup-to</code> on every machine.`];
+  if (hasBackup) return isCurrent ? ["good", "Current", ""] : ["neutral", "Unknown", ""];
+  if (backups === "on" && isCurrent) return ["pending", "Starting", "Waiting for the first backup."];
+  return ["neutral", "Unknown", "No backup has been reported."];
 }
 
 /** Renders the cluster's problems. Silence is left out, because the page's heading already shows it. */
@@ -83,13 +127,13 @@ export function renderProblemsBanner(verdict: ReportedVerdict, root: string): Ma
   );
 }
 
-/** Renders the details and the badge in a member's row. The members of a silent cluster are shown as unknown. */
+/** Renders the details and the badge in a member's row. After a missed report, the members are shown as unknown. */
 export function renderMemberHealth(cluster: TokenCluster, verdict: ReportedVerdict, id: string): Markup {
   const report = getStoredReport(cluster);
   const { name, isLearner } = report?.members.find((each) => each.id === id) ?? {};
   if (name === "") return badge("pending", "Not started");
   const { version, dbBytes, certificate } = report?.health?.members.find((each) => each.id === id) ?? {};
-  const condition = getMemberCondition(verdict, id);
+  const condition = isDoubtful(verdict) ? "unknown" : getMemberCondition(verdict, id);
   const expiry = findExpiry(certificate);
   const facts = [
     isLearner && condition !== "learner" && "Learner",

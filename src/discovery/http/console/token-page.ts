@@ -22,7 +22,12 @@ import { banner, formatMessageHtml, hiddenFields, type Markup, verdict } from "#
 import type { PageContent } from "#net/web/page.ts";
 import { sortByName } from "#net/web/sort-by-name.ts";
 import { renderAnnouncementList } from "../browser/announcement-list.ts";
-import { renderMemberHealth, renderProblemsBanner, renderReportAge } from "../browser/health-view.ts";
+import {
+  renderBackupSection,
+  renderMemberHealth,
+  renderProblemsBanner,
+  renderReportAge,
+} from "../browser/health-view.ts";
 import { renderLastContact, renderObservedRow, renderUnobservedBanner } from "../browser/observed-view.ts";
 import { renderDate } from "../browser/time-text.ts";
 import type { HttpServices } from "../context.ts";
@@ -82,10 +87,10 @@ export function renderTokenPage(
   const announced = renderAnnouncementList(cluster, now);
   const clusterPage = root + getTokenPath(cluster).slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
-<h1>${title}</h1><p>${renderStatusBadge(cluster, now)} ${health ? renderReportAge(cluster, health, now) : formatMessageHtml((running && describeAnswers(running)) ?? summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the token&rsquo;s page</a></p>
+<h1>${title}</h1><p>${renderStatusBadge(cluster, now)} ${health ? renderReportAge(health, now) : formatMessageHtml((running && describeAnswers(running)) ?? summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the token&rsquo;s page</a></p>
 ${notice}${renderUnobservedBanner(observed)}${health && renderProblemsBanner(health, root)}${isOwnFault ? banner("bad", "This token needs attention", formatMessageHtml(toPrintable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
 <dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
-${members}${renderMachines("Proxies", listProxies(cluster), renderRow)}
+${members}${health && renderBackupSection(cluster, health, root, now)}${renderMachines("Proxies", listProxies(cluster), renderRow)}
 ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
 <div class="actions">${
     expiresAt === undefined

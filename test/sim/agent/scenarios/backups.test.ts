@@ -90,6 +90,7 @@ describe("backups that have stopped make the cluster degraded", () => {
         await restartEach(script, (host) => (host.flags.declinesBackups = true));
         expect(await watchVerdicts(script)).toEqual(["healthy"]);
         expect(world.service.report?.lastBackup).toBeUndefined();
+        expect(world.service.report?.health?.backups).toBe("declined");
       },
       { size: 1 },
     ),

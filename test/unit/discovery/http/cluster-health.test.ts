@@ -106,6 +106,73 @@ test("the status and the page show a cluster's health, but no longer as current 
   expect(await page()).not.toMatch(/(?:badge|verdict) (?:good|leader)/);
 });
 
+test("the page's heading and title age as soon as a report is missing, and recover with the next one", async () => {
+  const { cluster, clock, text, console, pass } = await open();
+  const { path, report } = cluster("prod");
+  const page = () => text(path, { Accept: "text/html" });
+  const readHeadings = async () => (await page()).match(/(?<=<title>|<h1>)[^<·]*\w/g);
+  await report();
+  // The agents need up to 80 seconds to notice that a report is due.
+  pass(REPORT_INTERVAL_MS + 80_000);
+  expect(await readHeadings()).toEqual(Array(2).fill("The cluster is healthy"));
+  pass(40_000);
+  expect(await readHeadings()).toEqual(Array(2).fill("The cluster has not reported for 7 minutes"));
+  expect(await page()).toContain("It was healthy");
+  expect(await page()).not.toMatch(/(?:badge|verdict) (?:good|leader)/);
+  expect(await console("list")).toContain(">Overdue<");
+  pass(REPORT_INTERVAL_MS);
+  expect(await readHeadings()).toEqual(Array(2).fill("The cluster has not reported for 12 minutes"));
+  // A slow clock makes the check look old, but the report has arrived on time.
+  await report({ time: clock.now - 120_000 });
+  pass(REPORT_INTERVAL_MS);
+  expect(await readHeadings()).toEqual(Array(2).fill("The cluster is healthy"));
+});
+
+test("a cluster whose last founder has just registered is forming, and only silent if it then does not report", async () => {
+  const { cluster, clock, json, text, console, counts, pass } = await open();
+  const { path, post } = cluster("prod");
+  await post(descriptor(clock.now, { size: 2 }));
+  await post(registration(clock.now, 1));
+  pass(REPORT_INTERVAL_MS);
+  await post(registration(clock.now, 2));
+  pass(12_000);
+  const page = await text(path, { accept: "text/html" });
+  expect(page).toContain("<h1>The cluster is forming");
+  expect(page).not.toContain("needs attention");
+  expect(await json(`${path}?status`)).toMatchObject({ health: "forming", problems: [] });
+  expect(await console("list")).toMatch(/Needs attention <b>0<.*>Forming</s);
+  await expect.poll(counts).toBe("0 healthy, 1 degraded, 0 silent");
+  pass(120_000);
+  expect(await text(path, { accept: "text/html" })).toContain("<h1>The cluster is silent");
+  expect(await counts()).toBe("0 healthy, 0 degraded, 1 silent");
+});
+
+test.for([
+  [{ backups: "on" }, true, /good">Current.*Last backup .*1 hour ago/],
+  [{}, true, /good">Current.*Last backup .*1 hour ago/],
+  [{ backups: "on", backupFault: "the last backup failed on <m1>" }, true, /Failing.*&lt;m1&gt;.*1 hour ago/],
+  [{ backups: "on" }, false, /Starting.*first backup/],
+  [{ backups: "unset" }, false, /warning">Not set up.*--backup-to/],
+  [{ backups: "declined" }, false, /neutral">Off.*--backup-to none/],
+  [withUnreachable(2), true, /Unknown.*1 hour ago/],
+  [{}, false, /Unknown.*No backup/],
+] as const)(
+  "the page and the console show the backups of a cluster that reports %j, with a backup: %s",
+  async ([health, hasBackup, expected]) => {
+    const { cluster, clock, text, console, pass } = await open();
+    const { path, report } = cluster("prod");
+    const readSection = (page: string) =>
+      /<section id="backups".*?<\/section>/s.exec(page)?.[0].replace(/<svg.*?<\/svg>/, "");
+    await report(health, { lastBackup: hasBackup ? clock.now - 3_600_000 : undefined });
+    expect(readSection(await text(path, { accept: "text/html" }))).toMatch(expected);
+    expect(readSection(await console(/token\?id=\w+/.exec(await console("list"))?.[0] ?? ""))).toMatch(
+      expected,
+    );
+    pass(SILENT_AFTER_MS);
+    expect(readSection(await text(path, { accept: "text/html" }))).not.toContain("Current");
+  },
+);
+
 test("the metrics, the token list and the console follow clusters that degrade, fall silent and recover", async () => {
   const { cluster, counts, console, json, pass, clock } = await open();
   const names = async (query = "") =>

@@ -412,7 +412,7 @@ test("the page of a signed token offers only quorate's commands, at every stage"
   }
 });
 
-test("a signed token waits for its founders, is silent until they report, and says that they use plain text", async () => {
+test("a signed token waits for its founders, is forming until they report, and says that they use plain text", async () => {
   const { app, path, send, status, clock } = await open();
   const page = async () => (await app.request(path, { headers: { accept: "text/html" } })).text();
   clock.now = Date.now();
@@ -420,8 +420,8 @@ test("a signed token waits for its founders, is silent until they report, and sa
   expect(await page()).toMatch(/Waiting for founders[^]*mutual TLS/);
   expect((await status()).summary).toBe("waiting for founders: 0 of 1 member registered");
   await send(registration(clock.now, 1));
-  expect(await page()).toMatch(/The cluster is silent[^]*peer traffic is <b>unencrypted/);
-  expect((await status()).health).toBe("silent");
+  expect(await page()).toMatch(/The cluster is forming[^]*peer traffic is <b>unencrypted/);
+  expect((await status()).health).toBe("forming");
 });
 
 test("a signed token does not claim to wait for founders after its founding window", async () => {

@@ -1,5 +1,9 @@
 import { expect, it } from "vitest";
-import { type MemberBackups, summarizeBackups } from "#agent/rules/backups/summarize-backups.ts";
+import {
+  findBackupSetting,
+  type MemberBackups,
+  summarizeBackups,
+} from "#agent/rules/backups/summarize-backups.ts";
 
 const NOW = Date.UTC(2026, 0);
 const TOKEN = { secretId: "new", lastBackup: NOW - 5000 };
@@ -15,6 +19,17 @@ it("names the members with the worst fault, although another member has a fresh 
     lastBackup: NOW,
     backupFault: "the backups are overdue on m2, m3",
   });
+});
+
+it.for([
+  [["unset", "failed", undefined], "on"],
+  [["unset", "declined"], "declined"],
+  [["unset", "unset"], "unset"],
+  [["declined", undefined], undefined],
+  [["unset", "dropped"], undefined],
+] as const)("members whose backups are %j have the setting %s", ([conditions, expected]) => {
+  const members = conditions.map((condition) => condition && makeMember("a", { condition }));
+  expect(findBackupSetting(members)).toBe(expected);
 });
 
 it("does not claim a backup that has another secret", () => {
