@@ -1,11 +1,11 @@
 /** Pastes the commands from a token's page into shells, in a clone whose `bin` is not on the PATH. */
 import { dirname } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { etcd35, etcd36, etcd37, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
-import { paste, signalGroup } from "#test/support/lab/paste.ts";
+import { copyCommand, paste, signalGroup } from "#test/support/lab/paste.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate, type QuorateOptions } from "#test/support/lab/quorate.ts";
 
@@ -31,8 +31,9 @@ async function openWorkstation(
   context: TestContext,
   options: QuorateOptions,
   nameserver: string,
+  version = etcd35,
 ): Promise<Workstation> {
-  const [lab, [, [etcd]]] = openLab(context, requireBoth(namespaces, requireBoth(etcd35, quorateNode)));
+  const [lab, [, [etcd]]] = openLab(context, requireBoth(namespaces, requireBoth(version, quorateNode)));
   const place = await openNamespace(lab, { addresses: ["10.0.1.10", "10.0.1.11"], nameserver });
   const service = await Quorate.start(lab, { place, ...options });
   const env = { PATH: `${dirname(etcd.etcd)}:${process.env["PATH"]}` };
@@ -40,12 +41,7 @@ async function openWorkstation(
   return {
     service,
     run,
-    async copy(url, ...labels) {
-      const page = await service.curl("-H", "Accept: text/html", url);
-      const [, command = ""] =
-        new RegExp(`${labels.join(".*?")}.*?<pre[^>]*><code>(.*?)</code>`, "s").exec(page) ?? [];
-      return command.replaceAll("&#39;", "'").replaceAll("&quot;", '"').replaceAll("&amp;", "&");
-    },
+    copy: (url, ...labels) => copyCommand(service, url, ...labels),
     async output(text) {
       const program = run(text);
       await program.waitForExit();
@@ -54,12 +50,19 @@ async function openWorkstation(
   };
 }
 
+/** Starts the page's proxy, and reads the key that the page's check has stored. */
+async function startProxy({ copy, run, output }: Workstation, url: string): Promise<Program> {
+  const command = await copy(url, ">Add a proxy");
+  const proxy = run(command);
+  await proxy.waitForOutput(/ready to proxy/);
+  const endpoint = /--listen-client-urls (\S+)/.exec(command)?.[1];
+  expect(await output(`etcdctl --endpoints ${endpoint} get greeting`)).toBe("greeting\nhello\n");
+  return proxy;
+}
+
 test("the commands for this machine form clusters by URL and by DNS while the usual ports are in use, and add a member", async (context) => {
-  const { service, copy, run, output } = await openWorkstation(
-    context,
-    { dns: "127.0.0.1:8053" },
-    "127.0.0.9",
-  );
+  const workstation = await openWorkstation(context, { dns: "127.0.0.1:8053" }, "127.0.0.9");
+  const { service, copy, run, output } = workstation;
   await run(`exec '${process.execPath}' -e '${OCCUPY}'`).waitForOutput(/occupied/);
   // A token selects its ports, so fixed tokens cannot collide by chance.
   const [first, second] = ["a", "b"].map((name) => `${service.url}/v2/keys/discovery/${name}`) as [
@@ -88,6 +91,7 @@ test("the commands for this machine form clusters by URL and by DNS while the us
   ];
   await check(first, "quorate ctl");
   await check(second, "etcdctl");
+  pasted.push(await startProxy(workstation, second));
   for (const program of pasted) signalGroup(program, "SIGINT");
   for (const program of pasted) await program.waitForExit();
 
@@ -95,6 +99,7 @@ test("the commands for this machine form clusters by URL and by DNS while the us
   const listed = /http\S+/.exec(await output(createDnsToken))?.[0] ?? "";
   await startMembers(listed, "zsh", ">DNS SRV<", ">quorate node<");
   await check(listed, "quorate ctl");
+  await startProxy(workstation, listed);
 
   // With --name-server the members know each other by address, so the form asks for the peer URL in both places.
   const page = await service.curl("-H", "Accept: text/html", listed);
@@ -116,7 +121,28 @@ test("the commands for this machine form clusters by URL and by DNS while the us
   expect(diagnosis).not.toMatch(/WARNING: (?!4 members tolerate)/);
 });
 
-test("the DNS and v3 discovery commands on a cluster's page each start a member, also with TLS for clients", async (context) => {
+test.for([
+  ["3.6", etcd36],
+  ["3.7", etcd37],
+] as const)(
+  "the commands for this machine form a cluster of etcd %s, and add a proxy",
+  async ([, version], context) => {
+    const workstation = await openWorkstation(context, {}, "127.0.0.9", version);
+    const { service, copy, run, output } = workstation;
+    const url = await service.newToken("size=3");
+    const members: Program[] = [];
+    // The page changes with each registration, and a user copies the next command from the new page.
+    for (const n of [1, 2, 3]) {
+      members.push(run(await copy(url, ">etcd 3.6 and newer<", `>local${n}<`)));
+      await expect.poll(() => service.status(url)).toHaveProperty("missing", 3 - n);
+    }
+    for (const member of members) await member.waitForOutput(READY);
+    expect(await output(await copy(url, ">etcdctl<"))).toMatch(/^(?:\S+ is healthy.*\n){3}OK\n$/);
+    await startProxy(workstation, url);
+  },
+);
+
+test("the DNS commands on a cluster's page each start a member, also with TLS for clients", async (context) => {
   const options = { flags: ["--dns-allow-domain", "example.com"], dns: "127.0.0.1:53", host: "10.0.1.10" };
   const { service, copy, run, output } = await openWorkstation(context, options, "127.0.0.1");
 
@@ -137,13 +163,4 @@ test("the DNS and v3 discovery commands on a cluster's page each start a member,
   ).toContain('"health":"true"');
   const local = await service.newToken("size=1&member=local=http://127.0.0.1:12380");
   await run(await copy(local, ">DNS SRV<", ">etcd<")).waitForOutput(READY);
-
-  // The command's first address is one that only a real network card has.
-  const byToken = (await copy(await service.newToken("size=1"), ">etcd 3.6 and newer<")).replace(
-    /^IP=.*$/m,
-    "IP=10.0.1.11",
-  );
-  await run(byToken.replace(",http://127.0.0.1:2379", "").replace("etcd", "bin/quorate node")).waitForOutput(
-    READY,
-  );
 });

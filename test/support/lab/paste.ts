@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import type { Lab, StartOptions } from "./lab.ts";
 import type { Program } from "./program.ts";
+import type { Quorate } from "./quorate.ts";
 
 const CLONE = join(import.meta.dirname, "../../..");
 
@@ -22,4 +23,13 @@ export function paste(
 
 export function signalGroup({ pid, running }: Program, signal: NodeJS.Signals): void {
   if (running && pid !== undefined) process.kill(-pid, signal);
+}
+
+/** Returns the first command after the given labels on one of the service's pages. */
+export async function copyCommand(service: Quorate, url: string, ...labels: string[]): Promise<string> {
+  const page = await service.curl("-H", "Accept: text/html", url);
+  const [, command] =
+    new RegExp(`${labels.join(".*?")}.*?<pre[^>]*><code>(.*?)</code>`, "s").exec(page) ?? [];
+  if (command === undefined) throw new Error(`the page has no command after ${labels.join(", ")}`);
+  return command.replaceAll("&#39;", "'").replaceAll("&quot;", '"').replaceAll("&amp;", "&");
 }

@@ -25,6 +25,7 @@ import {
 import { formatCheckCommands } from "./shell-commands.ts";
 import { renderClientCommands, renderJoinCommand } from "./signed-commands.ts";
 import {
+  buildProxyCommand,
   type CommandContext,
   chooseNameServer,
   formatQuorateCommand,
@@ -32,9 +33,6 @@ import {
   listStartMethods,
   type StartCommand,
 } from "./start-commands.ts";
-
-/** The maximum number of endpoints in a command that only needs one member to answer. */
-const ENDPOINTS_MAX = 7;
 
 export const DNS_IS_OFF = html`This service does not serve DNS. Its operator can turn that on with <code>--listen-dns</code>.`;
 
@@ -92,6 +90,24 @@ function toElementId(label: string): string {
   return label.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
 }
 
+/** Renders the command for a further machine of a complete open token or a DNS token. */
+export function renderProxySection(
+  cluster: TokenCluster,
+  context: CommandContext,
+  root: string,
+): Markup | undefined {
+  if (cluster.kind === "signed" || !isComplete(cluster) || cluster.observation?.state === "superseded")
+    return undefined;
+  const command = buildProxyCommand(cluster, context);
+  if (command === undefined) return undefined;
+  const usesTls = getPeerScheme(cluster) === "https" || getClientScheme(cluster) === "https";
+  const certificates = html` It needs <a href="${root}docs/bootstrap/proxy#use-tls">its own certificates</a>.`;
+  const others = html`<p class="hint">This page lists neither this proxy nor etcd&rsquo;s own, because both read a complete token without registering. etcd&rsquo;s proxy only forwards the v2 API, and was removed in 3.6.</p>
+<p class="hint">Discovery cannot add a member to a running cluster. Use <a href="${root}docs/bootstrap/members#add-a-member"><code>etcdctl member add</code></a> for that.</p>`;
+  return html`<p>A proxy gives a machine&rsquo;s applications a local address for the cluster. It stores no data and does not vote.${usesTls ? certificates : ""}</p>
+${copyable(command, "Copy the command for a proxy")}${cluster.kind === "open" ? others : ""}`;
+}
+
 /** Returns the next steps once all members are known. */
 export function renderUseSection(cluster: TokenCluster, context: CommandContext): Markup | undefined {
   if (!isComplete(cluster)) return undefined;
@@ -116,10 +132,7 @@ export function renderUseSection(cluster: TokenCluster, context: CommandContext)
   ].map(([label = "", program = ""]) => ({
     id: `check-${toElementId(label)}`,
     label,
-    content: copyable(
-      formatCheckCommands(program, checked, urls.slice(0, ENDPOINTS_MAX)),
-      `Copy the commands for ${label}`,
-    ),
+    content: copyable(formatCheckCommands(program, checked, urls), `Copy the commands for ${label}`),
   }));
   return html`<p class="hint">Check the members’ health, and store a key.${caveat}</p>${tabs("client", "Client", programs)}`;
 }

@@ -35,7 +35,10 @@ export function isLoopbackUrlHost(host: string): boolean {
 
 /** Returns the scheme of the members' peer URLs, which is http until the first member is known. */
 export function getPeerScheme(cluster: TokenCluster): Scheme {
-  return /^https:/i.test(listCurrentVoters(cluster)[0]?.peerUrls[0] ?? "") ? "https" : "http";
+  // Each row of a DNS token's page asks, so listing its members here would take quadratic time.
+  const url =
+    cluster.kind === "dns" ? cluster.members[0]?.peerUrl : listCurrentVoters(cluster)[0]?.peerUrls[0];
+  return /^https:/i.test(url ?? "") ? "https" : "http";
 }
 
 /** Returns the scheme that the token's client SRV records promise. */
@@ -75,17 +78,19 @@ export function listKnownMembers(cluster: TokenCluster, defaultClientPort: numbe
   );
   const peerPorts = new Set(voters.map(({ url }) => url.port));
   const spare = planLocalMembers(cluster.token, voters.length);
+  const byHost = Map.groupBy(voters, ({ url }) => url.host);
+  const clientScheme = getClientScheme(cluster);
   return voters.map(({ member, url: { scheme, host: bare, port } }, at) => {
     const host = bare.includes(":") ? `[${bare.replace("%", "%25")}]` : bare;
     const isGuessed =
       isLoopbackUrlHost(host) && (cluster.settings.clientPort === undefined || port >= FIRST_PORT);
-    const isShared = isGuessed || voters.some(({ url }, other) => other !== at && url.host === bare);
+    const isShared = isGuessed || byHost.get(bare)?.length !== 1;
     const ownPort = (peerPorts.has(port - 1) ? spare[at]?.clientPort : undefined) ?? port - 1;
     const clientPort = isShared ? ownPort : (cluster.settings.clientPort ?? defaultClientPort);
     return {
       name: member.name,
       peerScheme: scheme,
-      clientScheme: getClientScheme(cluster),
+      clientScheme,
       host,
       peerPort: port,
       clientPort,
@@ -114,6 +119,15 @@ export function planMissingLocalMembers(
   );
   const clientScheme = getClientScheme(cluster);
   return free.slice(0, cluster.size - known.length).map((member) => ({ ...member, clientScheme }));
+}
+
+/** Plans a proxy on loopback. Beside members on the same machine, it gets the last client port of the token's block. */
+export function planProxy(cluster: TokenCluster, known: readonly PlannedMember[]): PlannedMember {
+  const schemes = { peerScheme: getPeerScheme(cluster), clientScheme: getClientScheme(cluster) };
+  const isLocal = known.every(({ host }) => isLoopbackUrlHost(host));
+  const local = isLocal ? planLocalMembers(cluster.token, LOCAL_MEMBERS_MAX + 1).at(-1) : undefined;
+  if (local !== undefined) return { ...local, ...schemes, name: "proxy" };
+  return { ...schemes, name: undefined, host: "127.0.0.1", peerPort: 2380, clientPort: 2379 };
 }
 
 export function formatPlannedPeerUrl({ peerScheme, host, peerPort }: PlannedMember): string {

@@ -14,6 +14,8 @@ import {
 /** The folder for the data of members on the user's own machine. The README uses it too. */
 export const DEMO_FOLDER = "quorate-demo";
 const FOLDER_NAME_MAX = 32;
+/** The maximum number of endpoints in a command. */
+const ENDPOINTS_MAX = 7;
 
 /** curl saves the response's headers here, because the owner key is among them. */
 export const HEADERS_FILE = "token-headers.txt";
@@ -53,16 +55,35 @@ export function formatLocalStartCommand(
   const { name = "" } = member;
   const quotedPeerUrl = quoteForShell(formatPlannedPeerUrl(member));
   const quotedClientUrl = quoteForShell(formatPlannedClientUrl(member));
-  // A stored name could contain a path, or be too long for a file name.
-  const folder = `${name.slice(0, FOLDER_NAME_MAX).replaceAll(/\W/g, "_")}-${fnvHashText(token + name, FNV_OFFSET_BASIS).toString(16)}`;
   return joinContinuationLines([
-    `${program} --data-dir ${DEMO_FOLDER}/${quoteForShell(folder)} --name ${quoteForShell(name)}`,
+    `${program} ${formatLocalFlags(name, token)}`,
     ...flags,
     `--initial-advertise-peer-urls ${quotedPeerUrl}`,
     `--listen-peer-urls ${quotedPeerUrl}`,
     `--advertise-client-urls ${quotedClientUrl}`,
     `--listen-client-urls ${quotedClientUrl}`,
     ...listTlsFlags(member),
+  ]);
+}
+
+function formatLocalFlags(name: string, token: string): string {
+  // A stored name could contain a path, or be too long for a file name.
+  const folder = `${name.slice(0, FOLDER_NAME_MAX).replaceAll(/\W/g, "_")}-${fnvHashText(token + name, FNV_OFFSET_BASIS).toString(16)}`;
+  return `--data-dir ${DEMO_FOLDER}/${quoteForShell(folder)} --name ${quoteForShell(name)}`;
+}
+
+/** Returns the command that runs a proxy. One without a name has its own machine, and uses the host name. */
+export function formatProxyCommand(
+  program: string,
+  flags: readonly string[],
+  proxy: PlannedMember,
+  token: string,
+): string {
+  return joinContinuationLines([
+    `${program} --proxy on ${proxy.name === undefined ? "--name $(hostname)" : formatLocalFlags(proxy.name, token)}`,
+    ...flags,
+    `--listen-client-urls ${quoteForShell(formatPlannedClientUrl(proxy))}`,
+    ...listTlsFlags(proxy),
   ]);
 }
 
@@ -116,7 +137,7 @@ export function formatNewTokenCommand(
  * Returns commands that check a cluster and store a key. etcdctl rejects `--endpoints` in a shell that has exported the
  * variable, so they neither use the flag nor export the variable.
  * @param checked The client URLs of all voters.
- * @param urls Some client URLs that are expected to work.
+ * @param urls Those of them that are expected to work.
  */
 export function formatCheckCommands(
   program: string,
@@ -126,6 +147,10 @@ export function formatCheckCommands(
   const tls =
     urls[0]?.startsWith("https:") === true ? " --cacert ca.pem --cert client.pem --key client.key" : "";
   const formatClient = (endpoints: readonly string[]): string =>
-    joinContinuationLines([`ETCDCTL_ENDPOINTS=${quoteForShell(endpoints.join(","))}`, program + tls]);
-  return `${formatClient(checked)} endpoint health\n${formatClient(urls)} put greeting hello`;
+    joinContinuationLines([
+      `ETCDCTL_ENDPOINTS=${quoteForShell(endpoints.slice(0, ENDPOINTS_MAX).join(","))}`,
+      program + tls,
+    ]);
+  const others = checked.length > ENDPOINTS_MAX ? " --cluster" : "";
+  return `${formatClient(checked)} endpoint health${others}\n${formatClient(urls)} put greeting hello`;
 }

@@ -243,17 +243,34 @@ test("the pages link to the console only if the service has one", async () => {
   expect(await fetchPage(await openHarness(), "/")).not.toContain(link);
 });
 
-test("a DNS token's page stays small with many long names, and its last member cannot be removed", async () => {
+test("a DNS token's page has buttons and commands for every member, at a fixed size for each", async () => {
+  const harness = await openHarness({ getDomain: () => "d.test" });
+  const measurePage = async (count: number): Promise<number> => {
+    const names = Array.from({ length: count }, (_, n) => `${"m".repeat(60)}${100 + n}`);
+    const members = names.map((name, n) => `member=${name}=http://10.0.0.${100 + n}:2380`);
+    const page = await fetchPage(harness, await harness.createToken(`?${members.join("&")}`));
+    for (const before of ['<button [^>]*"Move ', '<button [^>]*"Remove ', "etcd --name ", "node --name "])
+      expect([...page.matchAll(new RegExp(`${before}(\\w+)`, "g"))].map(([, name]) => name)).toEqual(names);
+    expect(page).toContain("endpoint health --cluster");
+    return page.length;
+  };
+  for (const count of [17, 100]) expect(await measurePage(count)).toBeLessThan(20_000 + count * 6000);
+});
+
+test("a DNS token's last member cannot be removed", async () => {
   const harness = await openHarness();
-  const members = Array.from(
-    { length: 60 },
-    (_, n) => `member=${"m".repeat(60)}${n}=http://10.0.0.${n + 1}:2380`,
-  );
-  const page = await fetchPage(harness, await harness.createToken(`?${members.join("&")}`));
-  expect(page.length).toBeLessThan(60_000);
-  expect(page).toContain("And 45 more");
-  const single = await fetchPage(harness, await harness.createToken(`?${members[0]}`));
+  const single = await fetchPage(harness, await harness.createToken("?member=a=http://10.0.0.1:2380"));
   expect(single.match(/\w+(?= member<\/button><\/div>)/g)).toEqual(["Add", "Move"]);
+});
+
+test("only a complete token's page has a command for a proxy, and it says why etcd's own are not listed", async () => {
+  const harness = await openHarness();
+  const path = await harness.createToken("?size=1");
+  expect(await fetchPage(harness, path)).not.toContain("--proxy on");
+  await harness.put(`${path}/a1`, "a1=http://10.0.0.1:2380");
+  const page = await fetchPage(harness, path);
+  expect(page).toMatch(new RegExp(`quorate node --proxy on[^<]*--discovery http://localhost${path} `));
+  expect(page).toMatch(/lists neither this proxy nor etcd&rsquo;s own, because/);
 });
 
 test("every link from a page to the documentation leads to a page and a heading that exist", async () => {
