@@ -324,7 +324,7 @@ test("a purge by age keeps the clusters that are seen running, unless it include
   clock.now += 5 * MINUTE_MS;
   const purge = async (more = "") => {
     await ask(`storage/purge?confirm=true&older-than=1m${more}`, "POST");
-    return (await ask<TokenList>("tokens")).tokens.map(({ label }) => label).toSorted();
+    return (await ask<TokenList>("tokens")).tokens.map(({ label }) => label ?? "").toSorted();
   };
   expect(await purge()).toEqual(["degraded", "healthy"]);
   expect(await purge("&include-protected=true")).toEqual([]);
