@@ -261,7 +261,9 @@ export async function diagnosePeers(
         : sick.flatMap(({ peerURLs }) => peerURLs),
     peers,
     strangers,
-    founded: isOpenToken ? members : [],
+    founded: members.filter(
+      ({ clientUrls }) => isOpenToken && clientUrls.some((url) => responding.includes(url)),
+    ),
     identity: disk?.identity,
     isIncomplete,
     srvDomain,

@@ -128,7 +128,10 @@ function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpo
       // Only a founder has a name before it has started.
       if (!input.isOpenToken || facts.addedAt === undefined || member.name === "") return facts;
       const predicate = `has never started at ${facts.addedAt}, but already counts toward the quorum`;
-      const advice = `if that peer URL is wrong, ${adviseOnWrongFounder(facts.id)}; otherwise ${START_LATE_FOUNDER}`;
+      // Only a cluster with a quorum can replace a member.
+      const advice = responding.some(({ serves }) => serves)
+        ? `if that peer URL is wrong, ${adviseOnWrongFounder(facts.id)}; otherwise ${START_LATE_FOUNDER}`
+        : START_LATE_FOUNDER;
       return { ...facts, cause: { code: "member_unstarted", predicate, advice } };
     }),
     alarms: responding.flatMap(({ status }) => parseAlarms(status.errors)),

@@ -13,10 +13,21 @@ export function reconcileLateFounders(sections: readonly ReportSection[]): reado
   const members = sections.find((section) => section.members !== undefined)?.members;
   if (members === undefined) return sections;
   const founders = sections.flatMap(({ registered = [] }) => registered);
+  const findRejected = ({ what }: Finding) =>
+    founders.find(
+      ({ name }) =>
+        what.startsWith(`the service rejected ${name} from `) && what.includes("has already joined"),
+    );
+  // A founder that has come back with the same peer URL has not mistyped it.
+  const returned = sections.flatMap(({ findings }) => findings).flatMap((it) => findRejected(it) ?? []);
   const correct = (finding: Finding): readonly Finding[] => {
-    const { what } = finding;
-    const founder = founders.find(({ name }) => what.startsWith(`the service rejected ${name} from `));
-    if (founder === undefined || !what.includes("has already joined")) return [finding];
+    if (
+      finding.code === "member_unstarted" &&
+      returned.some(({ name }) => finding.what.startsWith(`${name} `))
+    )
+      return [{ ...finding, fix: START_LATE_FOUNDER }];
+    const founder = findRejected(finding);
+    if (founder === undefined) return [finding];
     const member = members.find(({ name }) => name === founder.name);
     if (member === undefined || member.answers) return [];
     return [member.hasStarted ? finding : { ...finding, fix: START_LATE_FOUNDER }];

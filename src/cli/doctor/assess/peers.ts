@@ -36,7 +36,7 @@ export interface PeersInput {
   readonly sick?: readonly string[];
   /** The peers at whose addresses another cluster answers. They count as missing, and the caller reports them. */
   readonly strangers?: readonly PeerFacts[];
-  /** The members of an open token's running cluster. */
+  /** The members of an open token's cluster that respond at their client URLs. */
   readonly founded?: readonly Member[];
 }
 
