@@ -50,9 +50,6 @@ const PACKAGE_FOLDER = /^[^\0]*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/;
 const UNUSED_MODULES = {
   // acme-client still exports its deprecated `forge` API, which we never call. It would bring all of node-forge.
   "./crypto/forge": false,
-  // undici would install its global dispatcher in a program that imports our API, which breaks a newer undici there.
-  "./lib/global": false,
-  "../../global": false,
 } as const;
 
 /**

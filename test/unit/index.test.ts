@@ -1,6 +1,5 @@
 /** The public API's surface, its reference page and its bundle. test/release/packages/package.test.ts uses it as a package. */
-import { execFileSync } from "node:child_process";
-import { cpSync, globSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { cpSync, globSync, mkdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -62,14 +61,8 @@ test("the API's bundle loads only Node's own modules, and nothing that Node 18 l
   expect(bundle.match(tooNew)).toBeNull();
 });
 
-test("importing the API does not install undici's global dispatcher", () => {
-  const script = `await import("./dist/index.js");
-    console.log(typeof globalThis[Symbol.for("undici.globalDispatcher.1")]);`;
-  const output = execFileSync(process.execPath, ["--input-type=module", "--eval", script], {
-    cwd: ROOT,
-    encoding: "utf8",
-  });
-  expect(output).toBe("undefined\n");
+test.for(["index.js", "index.cjs"])("the API's bundle %s is under 300 kB", (file) => {
+  expect(statSync(join(ROOT, "dist", file)).size).toBeLessThan(300_000);
 });
 
 test("an import from a clone warns if a source file is newer than the build", async () => {

@@ -1,4 +1,5 @@
 /** Suggests a correction for a misspelt name. Pure. */
+import leven from "leven";
 
 /** Returns the advice `did you mean --max-size?` if a known name is at most two edits away. */
 export function suggestName(prefix: string, name: string, known: Iterable<string>): string | undefined {
@@ -6,7 +7,7 @@ export function suggestName(prefix: string, name: string, known: Iterable<string
   // A name of one or two letters may differ by only one edit, because two edits would turn it into any other such name.
   let bestDistance = Math.min(3, Math.max(2, name.length));
   for (const candidate of known) {
-    const distance = computeEditDistance(name, candidate);
+    const distance = leven(name, candidate);
     if (distance < bestDistance) {
       best = candidate;
       bestDistance = distance;
@@ -29,18 +30,4 @@ export function isOneTypoAway(a: string, b: string): boolean {
   const isRestEqual = (skipA: number, skipB: number): boolean => a.slice(at + skipA) === b.slice(at + skipB);
   const isSwapped = a[at] === b[at + 1] && a[at + 1] === b[at] && isRestEqual(2, 2);
   return a !== b && (isRestEqual(1, 0) || isRestEqual(0, 1) || isRestEqual(1, 1) || isSwapped);
-}
-
-/** Levenshtein distance of two short names. */
-function computeEditDistance(a: string, b: string): number {
-  let previous = Array.from({ length: b.length + 1 }, (_value, index) => index);
-  for (let i = 1; i <= a.length; i++) {
-    const row = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const substitute = (previous[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      row.push(Math.min((previous[j] ?? 0) + 1, (row[j - 1] ?? 0) + 1, substitute));
-    }
-    previous = row;
-  }
-  return previous[b.length] ?? 0;
 }

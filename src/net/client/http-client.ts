@@ -3,7 +3,7 @@
  * outside the cluster are in outside-client.ts.
  */
 
-import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
+import type { ClientRequest, OutgoingHttpHeaders } from "node:http";
 import { readBody } from "#lib/bytes/body-buffer.ts";
 import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
@@ -51,7 +51,7 @@ export class PeerUnreachableError extends EnvironmentError {
 }
 
 /** A longer response fails. This is enough for a list of thousands of members. */
-export const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 const CANCELED = "the request was canceled";
 
 /**
@@ -92,8 +92,7 @@ export async function requestMember(
   const cancel = (): void => void outgoing.destroy(new Error(CANCELED));
   signal?.addEventListener("abort", cancel);
   try {
-    const response = await finishRequest(outgoing, request.body);
-    return toHttpResponse(response, await readBody(response, request.responseBytesMax ?? RESPONSE_BYTES_MAX));
+    return await readResponse(outgoing, request.body, request.responseBytesMax);
   } catch (error) {
     outgoing.destroy();
     // The member may have closed the pooled connection while it was idle. In that case, a GET is sent again.
@@ -108,15 +107,22 @@ export async function requestMember(
 }
 
 /** Node omits Content-Length from a GET, but etcd's hash request is a GET with a body. */
-function buildHeaders({ headers = {}, body }: RequestContent): OutgoingHttpHeaders {
+export function buildHeaders({ headers = {}, body }: RequestContent): OutgoingHttpHeaders {
   return body === undefined ? headers : { ...headers, "Content-Length": Buffer.byteLength(body) };
 }
 
-function toHttpResponse({ statusCode = 0, headers }: IncomingMessage, bytes: Buffer): HttpResponse {
-  // Only Set-Cookie is an array, and no caller reads it.
+/** Sends the body, and reads the whole response. */
+export async function readResponse(
+  outgoing: ClientRequest,
+  body: RequestContent["body"],
+  bytesMax = RESPONSE_BYTES_MAX,
+): Promise<HttpResponse> {
+  const response = await finishRequest(outgoing, body);
+  const bytes = await readBody(response, bytesMax);
   return {
-    status: statusCode,
-    headers: headers as HttpResponse["headers"],
+    status: response.statusCode ?? 0,
+    // Only Set-Cookie is an array, and no caller reads it.
+    headers: response.headers as HttpResponse["headers"],
     bytes: toPlainBytes(bytes),
     body: bytes.toString(),
   };

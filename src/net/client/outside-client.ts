@@ -1,13 +1,9 @@
 /**
- * Requests to a discovery service or an ACME CA, sent with undici: whole responses, limited in time and size, with
- * redirects, proxies and errors with advice. undici is large, so import this file only where such a request is made.
+ * Requests to a discovery service or an ACME CA: whole responses, limited in time and size, with redirects, proxies and
+ * errors with advice.
  */
 
-import type { OutgoingHttpHeaders } from "node:http";
-import { callbackify } from "node:util";
-import { Agent, type Dispatcher, interceptors } from "undici";
-import { readBody } from "#lib/bytes/body-buffer.ts";
-import { getErrorCode, getErrorMessage } from "#lib/errors.ts";
+import { getErrorCode } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { readPemFile } from "../pki/pem-file.ts";
 import type { TlsFiles } from "../pki/tls.ts";
@@ -16,7 +12,8 @@ import { chooseProxy, type Environment } from "./choose-proxy.ts";
 import { buildBasicAuthHeader, type DialOptions } from "./dial.ts";
 import { type DialTarget, toDialTarget } from "./dial-target.ts";
 import { HandshakeAllowance } from "./handshake-allowance.ts";
-import { type HttpResponse, RESPONSE_BYTES_MAX, type RequestContent } from "./http-client.ts";
+import { buildHeaders, type HttpResponse, type RequestContent, readResponse } from "./http-client.ts";
+import { startRequest } from "./http-request.ts";
 import { type Route, routeRequest } from "./route-request.ts";
 import {
   CLOSED,
@@ -51,6 +48,7 @@ export interface RouteOptions {
 const DIAL_TIMEOUT_MS = 5000;
 /** One more redirect is returned to the caller. */
 const REDIRECTS_MAX = 10;
+const REDIRECTS = new Set([300, 301, 302, 303, 307, 308]);
 const BAD_REDIRECT = "it redirects in a loop or to a non-HTTP URL";
 
 /**
@@ -111,9 +109,7 @@ export class HttpClient {
       signal?.throwIfAborted();
       const timedOut = timeout.signal.aborted;
       let reason = timedOut ? { problem: String(timeout.signal.reason) } : explainNetworkFailure(cause);
-      // undici's error for a bad Location does not mention the redirect.
-      if (reason.problem.startsWith("Invalid URL")) reason = { problem: BAD_REDIRECT };
-      else if (isParserFailure(cause)) reason = { problem: "it sent an invalid HTTP response" };
+      if (getErrorCode(cause).startsWith("HPE_")) reason = { problem: "it sent an invalid HTTP response" };
       // With TLS 1.3, a server rejects a client after the handshake, often without an alert.
       if (reason === CLOSED && url.protocol === "https:" && this.#options.tls?.().cert === undefined)
         reason = suggestClientCertificate();
@@ -126,94 +122,54 @@ export class HttpClient {
   }
 }
 
+type SignalledRequest = HttpRequest & { readonly signal: AbortSignal };
+
 /** @param findRoute Called for the URL, and for each URL that it redirects to. */
 async function send(
   url: URL,
-  request: HttpRequest & { readonly signal: AbortSignal },
+  first: SignalledRequest,
   findRoute: (hop: URL) => Route,
 ): Promise<HttpResponse> {
-  const { method, signal } = request;
+  let request: SignalledRequest = {
+    ...first,
+    headers: { ...buildBasicAuthHeader("authorization", url), ...first.headers },
+  };
+  let hop = url;
   const seen = new Set<string>();
-  let route: Route;
-  const addRoute: Dispatcher.DispatcherComposeInterceptor = (dispatch) => (options, handler) => {
-    const hop = new ZonedUrl(String(options.origin) + options.path, url);
-    if (seen.has(hop.href)) throw new Error(BAD_REDIRECT);
+  for (;;) {
     seen.add(hop.href);
-    route = findRoute(hop);
-    const headers = [...(options.headers as string[]), ...Object.entries(route.headers).flat()];
-    return dispatch({ ...options, path: route.pathPrefix + options.path, headers }, handler);
-  };
-  // undici reports errors with `queueMicrotask`, which Jest's fake timers stop. So we take two of them at their source.
-  let fail: (error: unknown) => void;
-  const failure = new Promise<never>((_resolve, reject) => (fail = reject));
-  failure.catch(() => undefined);
-  const agent = new Agent({
-    connect: (_options, done) =>
-      callbackify(route.connect)((error, socket) => {
-        if (error !== null) {
-          fail(error);
-          return done(error, null);
-        }
-        // undici only listens for errors once its parser is compiled, and an error before that would end the process.
-        socket.on("error", () => undefined);
-        return done(null, socket);
-      }),
-    // These two only limit silence, so a server could keep us waiting with a trickle. `signal` has the deadline.
-    headersTimeout: 0,
-    bodyTimeout: 0,
-    pipelining: 0,
-  });
-  const maxRedirections = request.redirect === "manual" ? 0 : REDIRECTS_MAX;
-  // undici's own `signal` option has no effect until the request is being sent.
-  const stop = (): void => {
-    fail(signal.reason);
-    void agent.destroy();
-  };
-  signal.throwIfAborted();
-  signal.addEventListener("abort", stop);
-  try {
-    const responding = agent
-      .compose(addRoute, dropInterimResponses, interceptors.redirect({ maxRedirections }))
-      .request({
-        origin: url.origin,
-        path: url.pathname + url.search,
-        method,
-        headers: Object.entries(
-          normalizeHeaders({ ...buildBasicAuthHeader("authorization", url), ...request.headers }),
-        ).flat(),
-        body: request.body ?? null,
-      });
-    const response = await Promise.race([responding, failure]);
-    const bytes = await Promise.race([readBody(response.body, RESPONSE_BYTES_MAX), failure]);
-    return {
-      status: response.statusCode,
-      headers: normalizeHeaders(response.headers),
-      bytes: new Uint8Array(bytes),
-      body: bytes.toString(),
-    };
-  } finally {
-    signal.removeEventListener("abort", stop);
-    stop();
+    const response = await sendOnce(hop, request, findRoute(hop));
+    const location = REDIRECTS.has(response.status) ? response.headers["location"] : undefined;
+    if (!location || request.redirect === "manual" || seen.size > REDIRECTS_MAX) return response;
+    const next = ZonedUrl.canParse(location, hop.href) ? new ZonedUrl(location, hop) : undefined;
+    if (next === undefined || !/^https?:$/.test(next.protocol) || seen.has(next.href))
+      throw new Error(BAD_REDIRECT);
+    if (next.origin !== hop.origin) request = dropHeaders(request, /^(?:authorization|cookie|host)$/i);
+    if (response.status === 303)
+      request = { ...dropHeaders(request, /^content-/i), method: "GET", body: undefined };
+    hop = next;
   }
 }
 
-/** The redirect interceptor remembers every response, so an endless series of `103 Early Hints` would fill the memory. */
-const dropInterimResponses: Dispatcher.DispatcherComposeInterceptor = (dispatch) => (options, handler) => {
-  const onHeaders = handler.onHeaders?.bind(handler);
-  handler.onHeaders = (status, ...rest) => status < 200 || (onHeaders?.(status, ...rest) ?? true);
-  return dispatch(options, handler);
-};
-
-/** undici rejects an unrequested `100 Continue`, a status below 100 and a header called `constructor` with obscure errors. */
-function isParserFailure(error: unknown): boolean {
-  const code = getErrorCode(error);
-  if (code === "UND_ERR_SOCKET") return getErrorMessage(error) === "bad response";
-  return code === "ERR_ASSERTION" || (error instanceof TypeError && code === "");
+function dropHeaders(request: SignalledRequest, names: RegExp): SignalledRequest {
+  const kept = Object.entries(request.headers ?? {}).filter(([name]) => !names.test(name));
+  return { ...request, headers: Object.fromEntries(kept) };
 }
 
-/** Puts the names in lower case, and joins the values of a repeated header with commas. */
-function normalizeHeaders(headers: OutgoingHttpHeaders): Record<string, string> {
-  return Object.fromEntries(
-    Object.entries(headers).map(([name, value]) => [name.toLowerCase(), String(value)]),
-  );
+async function sendOnce(url: URL, request: SignalledRequest, route: Route): Promise<HttpResponse> {
+  const { method, body, signal } = request;
+  signal.throwIfAborted();
+  const outgoing = startRequest({
+    target: toDialTarget(url),
+    socket: await route.connect(),
+    method,
+    path: route.pathPrefix + url.pathname + url.search,
+    headers: { Host: url.host, ...buildHeaders(request), ...route.headers },
+    signal,
+  });
+  try {
+    return await readResponse(outgoing, body);
+  } finally {
+    outgoing.destroy();
+  }
 }

@@ -3,7 +3,6 @@ import {
   EnvironmentError,
   formatProblem,
   getErrorCode,
-  getErrorMessage,
   isError,
   type Problem,
   toProblem,
@@ -58,8 +57,6 @@ const getProblemsByCode = (): Readonly<Record<string, Problem>> => ({
   SELF_SIGNED_CERT_IN_CHAIN: describeUnknownAuthority(),
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: describeUnknownAuthority(),
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: describeUnknownAuthority(),
-  UND_ERR_SOCKET: CLOSED,
-  UND_ERR_RES_CONTENT_LENGTH_MISMATCH: CLOSED,
   CERT_HAS_EXPIRED: { problem: "its certificate has expired" },
   ERR_TLS_CERT_ALTNAME_INVALID: { problem: "its certificate is for another name" },
   ERR_SSL_WRONG_VERSION_NUMBER: {
@@ -86,8 +83,5 @@ export function explainNetworkFailure(error: unknown): Problem {
   if (code === "") return toProblem(found);
   // Node also uses this code, without a system call, for a connection that closed early.
   if (code === "ECONNRESET" && !(isError(found) && "syscall" in found)) return CLOSED;
-  // undici has one code for that case and for this one.
-  if (code === "UND_ERR_SOCKET" && getErrorMessage(found) === "bad upgrade")
-    return { problem: "the server switched protocols without being asked" };
   return getProblemsByCode()[code] ?? toProblem(found);
 }

@@ -78,15 +78,12 @@ test("interim responses do not count as redirects, whose number is limited", asy
   expect(await client().request(url, { method: "GET", timeoutMs: 5000 })).toMatchObject({ body: "there" });
 });
 
-test.for(["100 Continue", "200 OK\r\nconstructor: x"])(
-  "a response that undici cannot read is called invalid: %j",
-  async (head) => {
-    const url = await serveRaw(`HTTP/1.1 ${head}\r\nContent-Length: 0\r\n\r\n`);
-    expect(await catchReason(client().request(url, { method: "GET", timeoutMs: 5000 }))).toBe(
-      "it sent an invalid HTTP response",
-    );
-  },
-);
+test.for(["2000 OK", "200 OK\r\nno colon"])("a malformed response is called invalid: %j", async (head) => {
+  const url = await serveRaw(`HTTP/1.1 ${head}\r\nContent-Length: 0\r\n\r\n`);
+  expect(await catchReason(client().request(url, { method: "GET", timeoutMs: 5000 }))).toBe(
+    "it sent an invalid HTTP response",
+  );
+});
 
 test("redirects are followed, up to a limit", async () => {
   const targets: Record<string, string> = { "/": "/there", "/a": "/b", "/b": "/a", "/ftp": "ftp://x/" };
@@ -137,7 +134,7 @@ test("a request is sent only once, even if the connection closes without a respo
 
 test("the values of a repeated header are joined", async () => {
   const url = await serve((_request, response) => response.writeHead(200, { "X-A": ["1", "2"] }).end());
-  expect((await client().request(url, { method: "GET" })).headers["x-a"]).toBe("1,2");
+  expect((await client().request(url, { method: "GET" })).headers["x-a"]).toBe("1, 2");
 });
 
 describe("HttpClient explains the failure", () => {
