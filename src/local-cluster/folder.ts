@@ -1,19 +1,12 @@
 /** The folder that holds a cluster's plan, and the data and log of each process. */
+
 import { createHash, randomBytes } from "node:crypto";
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { replaceFileSync } from "#lib/files/write-file.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { listMemberNames, MEMBERS_MAX, NETWORK, type Plan, SERVICE } from "./plan.ts";
 
@@ -148,11 +141,11 @@ export class ClusterFolder {
 
   /** Writes the plan atomically. @throws EnvironmentError folder */
   write(plan: Plan): void {
-    const file = join(this.path, NEW_PLAN);
-    this.#attempt("write to", () => {
-      writeFileSync(file, `${JSON.stringify(plan, undefined, 2)}\n`, { mode: 0o600, flush: !this.isRemoved });
-      renameSync(file, join(this.path, PLAN));
-    });
+    const text = `${JSON.stringify(plan, undefined, 2)}\n`;
+    const options = { mode: 0o600, temporary: join(this.path, NEW_PLAN), isDurable: !this.isRemoved };
+    this.#attempt("write to", () =>
+      replaceFileSync(join(this.path, PLAN), (file) => writeFileSync(file, text), options),
+    );
   }
 
   #attempt<T>(verb: string, action: () => T): T {

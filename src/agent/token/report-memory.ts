@@ -1,12 +1,12 @@
 /** Keeps a token's newest report on a member's disk, so that the service cannot take the member back to an older one. */
+
 import { existsSync, readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { chooseTrustedReport } from "#discovery-api/client/signed/next-report.ts";
 import { type Verified, verifyAs } from "#discovery-api/client/signed/verify-state.ts";
 import type { Report } from "#discovery-api/signed/messages.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { syncDirectory } from "#lib/files/sync-directory.ts";
+import { replaceFile } from "#lib/files/write-file.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 
 export interface ReportMemory {
@@ -88,7 +88,5 @@ function load(token: string, file: string): Omit<ReportMemory, "keep"> | undefin
 async function save(file: string, content: object): Promise<void> {
   // Look first, because even creating a folder that exists waits for a frozen file system.
   if (!existsSync(dirname(file))) makeDirectory(dirname(file));
-  await writeFile(`${file}.tmp`, JSON.stringify(content), { mode: 0o600, flush: true });
-  await rename(`${file}.tmp`, file);
-  await syncDirectory(dirname(file));
+  await replaceFile(file, (handle) => handle.writeFile(JSON.stringify(content)), { mode: 0o600 });
 }

@@ -1,9 +1,10 @@
 /** Atomic file writes that survive a power failure. */
+import { closeSync, fsyncSync, openSync, renameSync, rmSync } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { nanoid } from "nanoid";
 import { EnvironmentError, getErrorMessage } from "../errors.ts";
-import { syncDescriptor, syncDescriptorData, syncDirectory } from "./sync-directory.ts";
+import { syncDescriptor, syncDescriptorData, syncDirectory, syncPath } from "./sync-directory.ts";
 
 /** The prefix of unfinished files, as in etcd. Start-up removes them. */
 export const TEMPORARY_PREFIX = "tmp";
@@ -37,35 +38,83 @@ interface WriteHooks {
   readonly check?: FileCheck | undefined;
 }
 
+interface Replacement {
+  readonly mode: number;
+  /** By default `PATH.tmp`, so that the next write removes the leftover of a crash. Concurrent writers each need their own. */
+  readonly temporary?: string;
+}
+
+interface AsyncReplacement extends Replacement, WriteHooks {
+  /** Converts the error of a step other than `write` and `check`. */
+  readonly toError?: (error: unknown) => unknown;
+}
+
+/** Lets `write` fill a temporary file, syncs it and renames it to `path`, replacing an existing file. */
+export async function replaceFile(
+  path: string,
+  write: (file: FileHandle) => Promise<void>,
+  { mode, temporary = `${path}.tmp`, onSync, check, toError = (error) => error }: AsyncReplacement,
+): Promise<void> {
+  const fail = (error: unknown): never => {
+    throw toError(error);
+  };
+  const removeTemporary = (): Promise<void> => rm(temporary, { force: true }).catch(() => undefined);
+  try {
+    // Never write through a leftover, which may be another user's link or file.
+    await removeTemporary();
+    const file = await open(temporary, "wx", mode).catch(fail);
+    try {
+      await write(file);
+      const start = performance.now();
+      await syncDescriptor(file.fd).catch(fail);
+      onSync?.((performance.now() - start) / 1000);
+    } finally {
+      await file.close();
+    }
+    await check?.(temporary);
+    await rename(temporary, path).catch(fail);
+  } catch (error) {
+    await removeTemporary();
+    throw error;
+  }
+  await syncDirectory(dirname(path)).catch(fail);
+}
+
+/** Like `replaceFile`, for callers that must block. */
+export function replaceFileSync(
+  path: string,
+  write: (descriptor: number) => void,
+  { mode, temporary = `${path}.tmp`, isDurable = true }: Replacement & { readonly isDurable?: boolean },
+): void {
+  rmSync(temporary, { force: true });
+  const descriptor = openSync(temporary, "wx", mode);
+  try {
+    try {
+      write(descriptor);
+      if (isDurable) fsyncSync(descriptor);
+    } finally {
+      closeSync(descriptor);
+    }
+    renameSync(temporary, path);
+  } finally {
+    rmSync(temporary, { force: true });
+  }
+  if (isDurable) syncPath(dirname(path));
+}
+
 /**
- * Writes a temporary file, syncs it and renames it to `path`, replacing an existing file.
+ * Like `replaceFile`, for a large file that arrives in chunks.
  * @throws EnvironmentError snap_write, or any error from `chunks` or `check`.
  */
 export async function writeFileDurably(
   path: string,
   mode: number,
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-  { onSync, check }: WriteHooks = {},
+  hooks: WriteHooks = {},
 ): Promise<void> {
-  const temporary = toTemporaryPath(path);
-  try {
-    const file = await wrapWriteError(path, open(temporary, "wx", mode));
-    try {
-      await writeAll(path, file, chunks);
-      const start = performance.now();
-      await wrapWriteError(path, syncDescriptor(file.fd));
-      onSync?.((performance.now() - start) / 1000);
-    } finally {
-      await file.close();
-    }
-    await check?.(temporary);
-    await wrapWriteError(path, rename(temporary, path));
-  } catch (error) {
-    // Report the original error. The next start removes any leftover.
-    await rm(temporary, { force: true }).catch(() => undefined);
-    throw error;
-  }
-  await wrapWriteError(path, syncDirectory(dirname(path)));
+  const toError = (error: unknown): Error => createWriteError(path, error);
+  const options = { ...hooks, mode, temporary: toTemporaryPath(path), toError };
+  await replaceFile(path, (file) => writeAll(path, file, chunks), options);
 }
 
 async function writeAll(
@@ -119,14 +168,15 @@ async function* joinChunks(
   if (length > 0) yield joined.subarray(0, length);
 }
 
-async function wrapWriteError<T>(path: string, work: Promise<T>): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    const text = getErrorMessage(error);
-    throw new EnvironmentError("snap_write", `cannot write ${path}: ${text}`, {
-      advice: "check the free space and the directory's permissions",
-      cause: error,
-    });
-  }
+function wrapWriteError<T>(path: string, work: Promise<T>): Promise<T> {
+  return work.catch((error: unknown) => {
+    throw createWriteError(path, error);
+  });
+}
+
+function createWriteError(path: string, cause: unknown): Error {
+  return new EnvironmentError("snap_write", `cannot write ${path}: ${getErrorMessage(cause)}`, {
+    advice: "check the free space and the directory's permissions",
+    cause,
+  });
 }

@@ -2,26 +2,15 @@
  * Writes certificates and keys durably, with safe permissions and without accidental overwrites. Root may use these
  * functions in another user's folder, where they throw RefusedError foreign_link instead of following that user's link.
  */
+
 import { randomUUID } from "node:crypto";
-import {
-  closeSync,
-  existsSync,
-  fchmodSync,
-  fchownSync,
-  fstatSync,
-  fsyncSync,
-  openSync,
-  renameSync,
-  rmSync,
-  type Stats,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, fchmodSync, fchownSync, fstatSync, type Stats, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { EnvironmentError, getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { checkLinks, withPinnedFolder } from "#lib/files/foreign-files.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
+import { replaceFileSync } from "#lib/files/write-file.ts";
 
 export const KEY_MODE = 0o600;
 export const CERTIFICATE_MODE = 0o644;
@@ -32,7 +21,10 @@ export const CERTIFICATE_MODE = 0o644;
  */
 export function writeNewFile(path: string, content: string | Uint8Array, mode: number): void {
   try {
-    changeFolder(path, (pinned) => writeFileSync(pinned, content, { mode, flag: "wx", flush: true }));
+    changeFolder(path, (pinned) => {
+      writeFileSync(pinned, content, { mode, flag: "wx", flush: true });
+      syncPath(dirname(pinned));
+    });
   } catch (error) {
     // EEXIST can also mean that the folder is a file.
     if (getErrorCode(error) === "EEXIST")
@@ -74,20 +66,15 @@ export function writePrivateFile(path: string, content: string | Uint8Array): vo
   }
 }
 
-/** Creates the file's folder if necessary, and makes the change in it durable. */
+/** Creates the file's folder if necessary, and makes the change in it. */
 function changeFolder(path: string, change: (pinnedPath: string) => void): void {
   checkLinks(dirname(path));
   makeDirectory(dirname(path));
-  withPinnedFolder(path, (pinned) => {
-    change(pinned);
-    syncPath(dirname(pinned));
-  });
+  withPinnedFolder(path, change);
 }
 
 function writeAtomically(path: string, content: string | Uint8Array, mode: number, before?: Stats): void {
-  const temporary = `${path}.${randomUUID()}`;
-  const descriptor = openSync(temporary, "wx", before === undefined ? mode : KEY_MODE);
-  try {
+  const write = (descriptor: number): void => {
     // Use the descriptor, because the folder's owner could replace the temporary file with a link.
     if (before !== undefined) {
       const { uid, gid } = fstatSync(descriptor);
@@ -95,12 +82,11 @@ function writeAtomically(path: string, content: string | Uint8Array, mode: numbe
       fchmodSync(descriptor, before.mode & 0o666);
     }
     writeFileSync(descriptor, content);
-    fsyncSync(descriptor);
-    renameSync(temporary, path);
-  } finally {
-    closeSync(descriptor);
-    rmSync(temporary, { force: true });
-  }
+  };
+  replaceFileSync(path, write, {
+    mode: before === undefined ? mode : KEY_MODE,
+    temporary: `${path}.${randomUUID()}`,
+  });
 }
 
 function unwritableError(path: string, error: unknown): Error {

@@ -5,14 +5,13 @@
  */
 
 import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as v from "valibot";
 import type { MemberNames } from "#etcd-api/peers/choose-cluster.ts";
 import { formatId, toNumericId } from "#etcd-api/proto/member-id.ts";
 import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { syncDirectory } from "#lib/files/sync-directory.ts";
+import { replaceFile } from "#lib/files/write-file.ts";
 
 const FOLDER_MODE = 0o700;
 const FILE_MODE = 0o600;
@@ -103,11 +102,11 @@ export class ClusterFile {
     const Names = names && Object.fromEntries(names);
     const text = JSON.stringify({ PeerURLs: peerUrls, ClusterID, Voters: voters, Names, Origin: origin });
     if (text === this.#saved) return;
-    const draft = `${this.path}.bak`;
     try {
-      await writeFile(draft, text, { mode: FILE_MODE, flush: true });
-      await rename(draft, this.path);
-      await syncDirectory(this.#folder);
+      await replaceFile(this.path, (file) => file.writeFile(text), {
+        mode: FILE_MODE,
+        temporary: `${this.path}.bak`,
+      });
     } catch (error) {
       throw environmentError(`cannot write ${this.path}`, error);
     }

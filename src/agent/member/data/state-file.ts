@@ -7,9 +7,9 @@ import { type AgentState, EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { AGENT_STATE } from "#agent/rules/schemas.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { replaceFileSync } from "#lib/files/write-file.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { getAgentFolder, withDiskErrors } from "./data-location.ts";
-import { moveDurably } from "./move-data-aside.ts";
 
 const FILE = "state.json";
 
@@ -37,10 +37,9 @@ export function readStateFile(dataDir: string): AgentState {
 /** Writes the state durably and atomically. @throws EnvironmentError data_dir */
 export function writeStateFile(dataDir: string, state: AgentState): void {
   const folder = getAgentFolder(dataDir);
-  const temporary = join(folder, `${FILE}.tmp`);
+  const text = `${JSON.stringify(state, undefined, 2)}\n`;
   withDiskErrors("store the agent's state", () => {
     makeDirectory(folder);
-    writeFileSync(temporary, `${JSON.stringify(state, undefined, 2)}\n`, { mode: 0o600, flush: true });
-    moveDurably(temporary, join(folder, FILE));
+    replaceFileSync(join(folder, FILE), (file) => writeFileSync(file, text), { mode: 0o600 });
   });
 }

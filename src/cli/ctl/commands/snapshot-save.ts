@@ -1,12 +1,12 @@
 /** `snapshot save`: saves a member's database to a file. Source: etcd `client/v3/snapshot/v3_snapshot.go`. */
 
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
-import { dirname } from "node:path";
+import { type FileHandle } from "node:fs/promises";
 import type { GrpcCallOptions, GrpcClient } from "#etcd-api/client/grpc-client.ts";
 import { toNumber } from "#etcd-api/proto/codec.ts";
 import { Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
-import { syncDescriptor, syncDirectory } from "#lib/files/sync-directory.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { replaceFile } from "#lib/files/write-file.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
 import { command } from "../command.ts";
@@ -32,20 +32,17 @@ export const snapshotSave = command({
     // Closing the client fails the transfer, which removes the partial file.
     session.trapInterrupts().addEventListener("abort", () => client.close());
     const timeoutMs = session.given.has("command-timeout") ? session.timeoutMs : undefined;
-    const part = `${path}.part`;
-    let version: string;
-    try {
-      // Never write through a leftover, which may be another user's link or file.
-      await rm(part, { force: true }).catch(() => undefined);
-      const file = await open(part, "wx", PRIVATE).catch(
-        failWith(ExitCode.interrupted, (why) => `could not open ${part} (${why})`),
-      );
+    const temporary = `${path}.part`;
+    let version = "";
+    const download = async (file: FileHandle): Promise<void> => {
       version = await receive(client, { endpoint, timeoutMs }, file).catch(failWith(ExitCode.interrupted));
-      await rename(part, path);
-      await syncDirectory(dirname(path));
-    } finally {
-      await rm(part, { force: true });
-    }
+    };
+    const toError = (error: unknown): Error =>
+      new CtlError(
+        ExitCode.interrupted,
+        `could not ${(error as NodeJS.ErrnoException).syscall ?? "write"} ${temporary} (${getErrorMessage(error)})`,
+      );
+    await replaceFile(path, download, { mode: PRIVATE, temporary, toError });
     write(`Snapshot saved at ${path}\n`);
     if (version !== "" && printsAs36(session.values, true)) write(`Server version ${version}\n`);
   },
@@ -96,10 +93,8 @@ async function receive(client: GrpcClient, options: GrpcCallOptions, file: FileH
     }
     if (size % SECTOR !== HASH_BYTES)
       throw new CtlError(ExitCode.interrupted, `sha256 checksum not found [bytes: ${size}]`);
-    await syncDescriptor(file.fd);
     return storageVersion;
   } finally {
     line.end();
-    await file.close();
   }
 }

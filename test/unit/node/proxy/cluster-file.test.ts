@@ -70,5 +70,5 @@ test("a failed write of the cluster file names the path", async () => {
   const file = new ClusterFile(folder);
   file.createFolder();
   mkdirSync(`${file.path}.bak`);
-  await expect(file.write({ peerUrls: ["http://a:1"] })).rejects.toThrow(`cannot write ${file.path} (EISDIR`);
+  await expect(file.write({ peerUrls: ["http://a:1"] })).rejects.toThrow(`cannot write ${file.path} (EEXIST`);
 });
