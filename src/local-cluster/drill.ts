@@ -9,7 +9,6 @@ import { adviseOnLocation } from "#agent/backup/backup-flags.ts";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
 import { estimateFetchMemoryMib, PIECES_MEMORY_MIB, runBackupJob } from "#agent/backup/jobs/run-job.ts";
-import { formatAge } from "#agent/recovery/format-plan.ts";
 import { getReach } from "#agent/rules/backups/pieces.ts";
 import {
   checkShortfall,
@@ -36,6 +35,7 @@ import {
 } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
+import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { CertificateAccess } from "./certificate-access.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { hideSettings } from "./inherited-variables.ts";
@@ -108,7 +108,7 @@ export class Drill extends CertificateAccess {
    */
   async restore(plan: Plan, note: (line: string) => void, signal: AbortSignal): Promise<void> {
     const backup = await this.#choose(note, signal);
-    const age = formatAge(Date.now() - getReach(backup).time);
+    const age = formatRoughDuration(Date.now() - getReach(backup).time);
     note(
       `opening the backup of ${formatTime(backup.time)}${describeChange(backup)}: ${describeReach(backup)}, which is ${age} old`,
     );

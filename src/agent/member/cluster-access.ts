@@ -11,6 +11,7 @@ import type { NodeConfig, TlsFlags } from "#etcd-core/config/node-config.ts";
 import { getErrorMessage, UsageError } from "#lib/errors.ts";
 import { boolean, type Flag, type FlagValues, text } from "#lib/flags/flags.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
+import { findHttpHost, isWildcardHost } from "#lib/local-host.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
 import { isSecure } from "../rules/contact.ts";
@@ -124,7 +125,6 @@ const isAutomatic = ({ autoTls, certFile }: TlsFlags): boolean => autoTls && cer
 
 /** Matches the TLS errors of Go and OpenSSL. After a failed handshake, a gRPC status has only this text to go by. */
 const TLS_FAILURE = /\b(?:x509|tls): |(?:^| )certificate\b|SSL alert number/;
-const WILDCARD_URL = /^https?:\/\/(?:0\.0\.0\.0|\[::\]):/;
 
 /** Classifies the error of a gRPC call to the client URL `url`. */
 export function classifyClientFailure(error: unknown, url?: string): AccessFailure {
@@ -132,7 +132,7 @@ export function classifyClientFailure(error: unknown, url?: string): AccessFailu
   const detail = url === undefined ? message : `${url}: ${message}`;
   if (message === RPC_ERRORS.noLeader.message) return { cause: "no-leader", text: detail };
   if (TLS_FAILURE.test(message)) return { cause: "client-certificate", text: detail };
-  const isWrong = error instanceof WrongMemberError || WILDCARD_URL.test(url ?? "");
+  const isWrong = error instanceof WrongMemberError || isWildcardHost(findHttpHost(url ?? ""));
   return { cause: isWrong ? "wrong-address" : "unreachable", text: detail };
 }
 

@@ -4,6 +4,7 @@ import { networkInterfaces } from "node:os";
 import { type EnvironmentError, getErrorCode, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
+import { isWildcardHost } from "#lib/local-host.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
 import type { MemberRequestOptions } from "#net/client/http-client.ts";
 import { ConnectionPool } from "#net/client/http-request.ts";
@@ -16,7 +17,7 @@ import { isSecure } from "../rules/contact.ts";
 const IDLE_MS = 30_000;
 /** At most this many of the machine's addresses are tried. */
 const ADDRESSES_MAX = 8;
-const WILDCARDS: ReadonlySet<string> = new Set(["", "0.0.0.0", "::"]);
+
 const NOT_LISTENING: ReadonlySet<string> = new Set(["ECONNREFUSED", "ENOENT"]);
 
 export type PortFailure =
@@ -110,7 +111,7 @@ function toLocalUrls(
   { scheme, host, port, text }: ListenUrl,
   advertised: readonly string[],
 ): readonly string[] {
-  if (scheme.startsWith("unix") || !WILDCARDS.has(host)) return [text];
+  if (scheme.startsWith("unix") || (host !== "" && !isWildcardHost(host))) return [text];
   const local = scheme === "https" ? listExternalAddresses() : [];
   const preferred = local.filter((address) =>
     advertised.some((url) => parseDialTarget(url)?.host === address),

@@ -3,6 +3,7 @@
 import type { Report } from "#discovery-api/signed/messages.ts";
 import { SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
 import { plural } from "#lib/plural.ts";
+import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { getReach } from "../rules/backups/pieces.ts";
 import {
@@ -54,11 +55,6 @@ export const LATEST_HAS_MISTAKES =
 
 /** A smaller difference between two clocks is not worth the operator's attention. */
 const CLOCK_NOTICE_MS = { timed: 2000, other: 60_000 };
-const UNITS = [
-  ["day", 86_400_000],
-  ["hour", 3_600_000],
-  ["minute", 60_000],
-] as const;
 
 /**
  * Formats a table with one row for each machine and each silent member, and one for the best backup. Every recovery
@@ -102,7 +98,7 @@ export function formatSources(
       mark(backup === chosen?.backup, "backup"),
       "-",
       entry,
-      formatAge(now - time),
+      formatRoughDuration(now - time),
       `taken at ${formatTime(backup.time)}${pieces}`,
     ]);
   }
@@ -148,7 +144,7 @@ function describeData(
   // Both times come from that machine's clock, so the age is right even if the clock is wrong.
   return [
     `${generation}/${contents.lastEntry.term}/${contents.lastEntry.index}`,
-    formatAge(time - contents.writtenAt),
+    formatRoughDuration(time - contents.writtenAt),
     text,
   ];
 }
@@ -188,7 +184,7 @@ export function listPlanWarnings(
     !machines.some(({ member }) => isServing(member))
   )
     warnings.push(
-      `${author} reported a quorum ${formatAge(now - health.time)} ago. If your outage began before then, the cluster may still be running, so do not continue.`,
+      `${author} reported a quorum ${formatRoughDuration(now - health.time)} ago. If your outage began before then, the cluster may still be running, so do not continue.`,
     );
   const isFound = decision.sources.some(
     ({ backup }) => backup !== undefined && !backup.isOfStoppedMember && backup.time >= (lastBackup ?? 0),
@@ -235,7 +231,7 @@ function warnOfDamage({ name, backups }: AnsweringMachine): readonly string[] {
 /** @param isTimed Whether the plan relies on the times at which single writes arrived. */
 function warnOfClock({ name, clockAheadMs }: AnsweringMachine, isTimed: boolean): readonly string[] {
   if (Math.abs(clockAheadMs) < (isTimed ? CLOCK_NOTICE_MS.timed : CLOCK_NOTICE_MS.other)) return [];
-  const difference = `The clock of ${name} is ${formatAge(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? "ahead of" : "behind"} this machine's.`;
+  const difference = `The clock of ${name} is ${formatRoughDuration(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? "ahead of" : "behind"} this machine's.`;
   const effect = clockAheadMs > 0 ? "ends that much too early" : "INCLUDES LATER WRITES";
   const doubt = `If it has recorded the pieces, the restore ${effect}. --revision does not depend on any clock.`;
   return [isTimed ? `${difference} ${doubt}` : difference];
@@ -357,14 +353,14 @@ function describeLoss(
     return "A majority's logs were compared, so no acknowledged write will be lost, except for keys of the old v2 API.";
   if (origin?.keys !== undefined) return "Every key that this cluster holds now WILL BE LOST.";
   if (backup !== undefined) {
-    const span = backup.reach?.isRewound ? "" : ` of the ${formatAge(now - getReach(backup).time)}`;
+    const span = backup.reach?.isRewound ? "" : ` of the ${formatRoughDuration(now - getReach(backup).time)}`;
     const loss = `Every write${span} since then WILL BE LOST, and so will all v2 keys.`;
     return backup.isOfStoppedMember ? `${loss} ${MAY_LACK_WRITES}` : loss;
   }
   const age =
     data?.contents === undefined
       ? ""
-      : `, which last changed ${formatAge(machine.time - data.contents.writtenAt)} ago,`;
+      : `, which last changed ${formatRoughDuration(machine.time - data.contents.writtenAt)} ago,`;
   const missing =
     from === undefined && silent.length > 0
       ? ` (${joinNames(silent.map(({ label }) => label))} may have more)`
@@ -374,9 +370,4 @@ function describeLoss(
 
 export function joinNames(names: readonly string[]): string {
   return new Intl.ListFormat("en-GB").format([...new Set(names)].toSorted());
-}
-
-export function formatAge(ms: number): string {
-  const [unit, unitMs] = UNITS.find(([, each]) => ms >= 2 * each) ?? ["second", 1000];
-  return plural(Math.max(0, Math.round(ms / unitMs)), unit);
 }

@@ -1,4 +1,5 @@
 /** Where a machine's agent can be reached, and which URLs other machines can use. Pure. */
+import { findHttpHost, isLoopbackHost } from "#lib/local-host.ts";
 
 export const DEFAULT_AGENT_PORT = 2384;
 
@@ -26,10 +27,8 @@ export function toContact({ name, peerUrls, agentPort }: Contact): Contact {
   return { name, peerUrls, agentPort };
 }
 
-const LOCAL_URL = /^(?:unixs?:|https?:\/\/(?:localhost|127\.[\d.]+|\[::1\]):)/;
-
 export function isLocalUrl(url: string): boolean {
-  return LOCAL_URL.test(url);
+  return /^unixs?:/.test(url) || isLoopbackHost(findHttpHost(url));
 }
 
 export function isSecure(url: string): boolean {

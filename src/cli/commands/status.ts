@@ -1,7 +1,6 @@
 /** `quorate status`: asks every machine of a cluster, and says what is wrong and what to do. */
 
 import { openAgentAccess } from "#agent/api/operator-access.ts";
-import { formatAge } from "#agent/recovery/format-plan.ts";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { chooseClusterState, listMachines, type MachineRow } from "#cli/doctor/summarize-cluster.ts";
@@ -15,6 +14,7 @@ import { boolean, type FlagValues, type MergedGroups, text } from "#lib/flags/fl
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { checkNoArguments } from "#lib/flags/parse.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
@@ -197,7 +197,7 @@ function formatText(verdict: ClusterVerdict, page: string): readonly string[] {
   const lag =
     backupLagMs === undefined
       ? "no agent knows yet how far it reaches"
-      : `complete up to ${formatAge(backupLagMs)} ago`;
+      : `complete up to ${formatRoughDuration(backupLagMs)} ago`;
   const hasAdvice = findings.length > 0 || rotation !== undefined;
   const isWaiting = rows.some(({ waitingFor }) => waitingFor !== undefined);
   const table = alignColumns([[...HEADINGS, isWaiting ? "WAITING" : ""], ...rows.map(toCells)]);

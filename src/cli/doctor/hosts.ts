@@ -1,5 +1,7 @@
 /** Reads advertised addresses, and checks whether other machines can reach them. Pure. */
+
 import { parseUrl, parseUrlsMap } from "#lib/flags/go-url.ts";
+import { isLoopbackHost, isWildcardHost } from "#lib/local-host.ts";
 import { error, type Finding } from "./finding.ts";
 
 export interface AdvertisedMember {
@@ -9,23 +11,13 @@ export interface AdvertisedMember {
 
 type Reach = "network" | "local" | "none";
 
-/** Whether the host means all addresses. @param host An IPv6 address must have no brackets. */
-export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
-
-/**
- * Whether the host is a loopback address or `localhost`. Names are not resolved.
- * @param host An IPv6 address must have no brackets.
- */
-export const isLoopback = (host: string): boolean =>
-  host === "localhost" || host === "::1" || /^127(?:\.\d+){3}$/.test(host);
-
 /**
  * Says from where a URL can be reached. Loopback addresses are `local`. Wildcard addresses and invalid URLs are `none`.
  */
 export function classifyReach(url: string): Reach {
   const host = getUrlHost(url);
-  if (isWildcard(host) || host === "") return "none";
-  return isLoopback(host) ? "local" : "network";
+  if (isWildcardHost(host) || host === "") return "none";
+  return isLoopbackHost(host) ? "local" : "network";
 }
 
 /** Returns a URL's host, or an empty string for an invalid URL. */

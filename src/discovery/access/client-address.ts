@@ -7,8 +7,8 @@ import ipaddr from "ipaddr.js";
 import type { ServerCall } from "#etcd-api/server/service.ts";
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import { Networks } from "#lib/networks.ts";
-import { isLoopbackAddress } from "../rules/peer-url.ts";
 
 /** The most X-Forwarded-For entries examined, counting from the right. */
 const PROXY_CHAIN_MAX = 32;
@@ -70,7 +70,7 @@ export class ClientAddresses {
   isLocal(c: HttpOrigin): boolean {
     const incoming = c.env?.incoming;
     if (incoming === undefined || hasProxyHeaders(incoming)) return false;
-    return isLoopbackAddress(this.getDirectAddress(incoming.socket) ?? "");
+    return isLoopbackHost(this.getDirectAddress(incoming.socket) ?? "");
   }
 
   /** Returns true if the request has forwarding headers that `getAddress` does not follow, so its client is unknown. */

@@ -2,11 +2,12 @@
  * Decides whom the service may ask about a cluster. Clients choose the addresses in a token, so without these rules anybody
  * could make the service connect to a network that they cannot reach themselves.
  */
+
 import { hostname } from "node:os";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import { Networks, normalizeAddress } from "#lib/networks.ts";
 import { listRegisteredVoters } from "../rules/cluster.ts";
 import type { Followed } from "../rules/follow/known-members.ts";
-import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { getOwnAddresses } from "./client-address.ts";
 
 const PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"];
@@ -68,8 +69,8 @@ export class FollowPolicy {
           }))
         : [{ from: cluster.createdFrom, isRelayed: cluster.isRelayed }];
     const addresses = [...new Set(origins.map(({ from = "", isRelayed }) => (isRelayed ? "" : from)))];
-    if (!addresses.every((from) => isLoopbackAddress(from) || this.#networks.has(from))) return undefined;
-    const isFromLoopback = addresses.every(isLoopbackAddress);
+    if (!addresses.every((from) => isLoopbackHost(from) || this.#networks.has(from))) return undefined;
+    const isFromLoopback = addresses.every(isLoopbackHost);
     return {
       allowsName: (host) => !this.#isLocalOnly || isOwnName(host),
       allowsAddress: (address) => this.#allows(normalizeAddress(address), isFromLoopback),
@@ -78,7 +79,7 @@ export class FollowPolicy {
 
   #allows(address: string, isFromLoopback: boolean): boolean {
     if (!this.#networks.has(address) || this.#never.has(address)) return false;
-    if (isLoopbackAddress(address)) return isFromLoopback;
+    if (isLoopbackHost(address)) return isFromLoopback;
     return !this.#isLocalOnly || getOwnAddresses().has(address);
   }
 }

@@ -1,5 +1,6 @@
 /** Decides whether a service prints a link that signs in to its console. */
-import { isLoopbackHost, type ServeOptions } from "./serve-flags.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
+import { type ServeOptions } from "./serve-flags.ts";
 
 /**
  * The link is printed only for a local service that has no admin key.

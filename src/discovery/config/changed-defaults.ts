@@ -7,8 +7,9 @@ import * as v from "valibot";
 import { UsageError } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import { isLoopbackHost, SERVE_FLAGS, type ServeOptions } from "./serve-flags.ts";
+import { SERVE_FLAGS, type ServeOptions } from "./serve-flags.ts";
 
 const SERVED = v.object({
   zones: v.array(v.string()),

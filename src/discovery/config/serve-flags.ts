@@ -20,10 +20,10 @@ import {
 import { checkNoArguments, type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { parseHostPort } from "#lib/flags/parse-host-port.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import { LOG_LEVELS } from "#lib/log/log-entry.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
 import { LIFETIME_MS_MAX } from "../rules/lifetime.ts";
-import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { BINDING_FLAGS, parseAccountBinding } from "./account-binding.ts";
 import {
   type HttpAddress,
@@ -372,11 +372,6 @@ function isLocalService({ listenHttp, trustProxy }: FlagValues<MergedGroups<type
 /** Whether other machines can connect to the address without TLS. */
 export function isExposed({ scheme, host }: HttpAddress): boolean {
   return scheme === "http" && !isLoopbackHost(host);
-}
-
-/** @param host A name, or an IP address without brackets. */
-export function isLoopbackHost(host: string): boolean {
-  return host === "localhost" || (isIP(host) !== 0 && isLoopbackAddress(host));
 }
 
 /**

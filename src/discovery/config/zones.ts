@@ -1,9 +1,10 @@
 /** The zones that a service publishes at `/about`, and the CAA records and HSTS header that protect their names. */
+
 import type { Logger } from "pino";
 import { listAddresslessServers, type ServedZone } from "#discovery-api/messages/about.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { isWithin } from "../rules/domain-name.ts";
-import { isLoopbackAddress } from "../rules/peer-url.ts";
 import type { ServeOptions } from "./serve-flags.ts";
 
 /** Lists the zones, including the domains that tokens may claim. The list is empty if DNS is disabled. */
@@ -21,7 +22,7 @@ export function listServedZones(options: ServeOptions): readonly ServedZone[] {
 
 /** Warns about zones that lack the address of their own name server, which `--listen-dns` does not always reveal. */
 export function warnAboutNameServers(options: ServeOptions, logger: Logger): void {
-  const isLocal = options.listenDns.every(({ host }) => isLoopbackAddress(host));
+  const isLocal = options.listenDns.every(({ host }) => isLoopbackHost(host));
   if (isLocal && !options.hasDnsSecondaries && options.publicHost === undefined) return;
   const names = new Set(listServedZones(options).flatMap(listAddresslessServers));
   if (names.size === 0) return;

@@ -16,8 +16,8 @@ import { Packet } from "dns2";
 import type { Logger } from "pino";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import type { RRset } from "../rules/dns-records.ts";
-import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { MessageWriter } from "./message.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, RCODE, TYPE } from "./protocol.ts";
 
@@ -168,7 +168,7 @@ export function listSourceAddresses(target: string, sources: readonly string[]):
   const fitting = sources.filter(
     (source) =>
       isIPv6(source) === isIPv6(target) &&
-      isLoopbackAddress(source) === isLoopbackAddress(target) &&
+      isLoopbackHost(source) === isLoopbackHost(target) &&
       source !== "0.0.0.0" &&
       source !== "::",
   );

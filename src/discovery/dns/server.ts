@@ -20,6 +20,7 @@ import {
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
+import { isLoopbackHost, isWildcardHost } from "#lib/local-host.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
@@ -32,7 +33,6 @@ import { isOutage } from "../registry/store.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import type { ClientName, RRset } from "../rules/dns-records.ts";
 import { isWithin } from "../rules/domain-name.ts";
-import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { encodeNotify, Notifier, type NotifyOptions } from "./notify.ts";
 import { RCODE, TYPE } from "./protocol.ts";
 import { readQueryHead } from "./query.ts";
@@ -171,7 +171,7 @@ export class DnsServer {
     for (const { host, port } of this.#bound)
       this.#logger.info({ address: joinHostPort(host, port), zones }, MSG.servingDns);
     warnAboutWildcards(this.#bound, this.#logger);
-    if (rateLimit === 0 && !this.#bound.every(({ host }) => isLoopbackAddress(host)))
+    if (rateLimit === 0 && !this.#bound.every(({ host }) => isLoopbackHost(host)))
       this.#logger.warn(
         "DNS responses are not rate limited; set --dns-rate-limit if untrusted networks can reach this server",
       );
@@ -179,7 +179,7 @@ export class DnsServer {
 
   /** Extends each wildcard address to the other family, unless the machine lacks that family or its port is in use. */
   async #bindOtherFamilies(open: OpenSockets): Promise<void> {
-    const wildcards = this.#bound.filter(({ host }) => host === "0.0.0.0" || host === "::");
+    const wildcards = this.#bound.filter(({ host }) => isWildcardHost(host));
     for (const { host, port } of wildcards) {
       try {
         this.#bound.push(await listenOn(host === "::" ? "0.0.0.0" : "::", port, open));
@@ -379,7 +379,7 @@ async function listenOn(host: string, wanted: number, open: OpenSockets): Promis
 /** On a wildcard address the kernel picks a reply's source address, and resolvers drop replies from the wrong one. */
 function warnAboutWildcards(bound: readonly HostPort[], logger: Logger): void {
   for (const { host, port } of bound) {
-    if (host !== "0.0.0.0" && host !== "::") continue;
+    if (!isWildcardHost(host)) continue;
     const family = host === "::" ? "IPv6" : "IPv4";
     const own = Object.values(networkInterfaces())
       .flatMap((addresses) => addresses ?? [])

@@ -4,12 +4,13 @@
  *
  * The error messages do not name the rejected member, because logs, lists and pages show its name next to them.
  */
+
 import { adviseOnTaken, describeRemoval } from "#discovery-api/messages/boot-advice.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import { type FoundingCluster, listRegisteredVoters, type Protocol, type TokenMember } from "./cluster.ts";
 import { computeDiscoveryMemberId } from "./member-id.ts";
 import {
   isLocalOnly,
-  isLoopbackAddress,
   isRealAddress,
   type PeerUrl,
   parseKnownUrls,
@@ -73,7 +74,7 @@ export function checkSameProtocol(
 
 /** Compares normalised client addresses. All loopback addresses are one machine. */
 export function isSameMachine(a: string, b: string): boolean {
-  return a === b || (isLoopbackAddress(a) && isLoopbackAddress(b));
+  return a === b || (isLoopbackHost(a) && isLoopbackHost(b));
 }
 
 /** Example: `member "infra0"`. */

@@ -3,7 +3,6 @@ import ipaddr from "ipaddr.js";
 import { joinHostPort } from "#lib/host-port.ts";
 import type { Scheme } from "./cluster.ts";
 import { HOST_LABELS_MAX } from "./domain-name.ts";
-import { isLoopbackAddress } from "./peer-url.ts";
 
 /** Splits a peer URL. `new URL` would change the case of the host, and peers compare URLs as text. */
 const PEER_URL = /^(https?):\/\/(?:\[([^\]]+)\]|([\w.-]{1,254})):(\d{1,5})\/?$/i;
@@ -45,10 +44,4 @@ function parseEndpoint(url: string): Endpoint[] {
 
 export function formatEndpoint({ scheme, host, port }: Endpoint): string {
   return `${scheme}://${joinHostPort(host, port)}`;
-}
-
-/** Whether the host means the member's own machine, whichever that is. */
-export function isLocalHost({ host, isAddress }: Endpoint): boolean {
-  if (!isAddress) return /(?:^|\.)localhost$/i.test(host);
-  return isLoopbackAddress(host) || host === "0.0.0.0" || host === "::";
 }

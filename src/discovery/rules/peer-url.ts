@@ -2,8 +2,10 @@
  * Parses peer URLs like etcd (`pkg/types/urls.go` NewURLs): only a scheme, a host and a port. etcd also accepts `unix`,
  * `unixs` and a query. We reject those, because no other machine could use them. Pure.
  */
+
 import ipaddr from "ipaddr.js";
 import { joinHostPort } from "#lib/host-port.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import type { Scheme } from "./cluster.ts";
 import { normalizeHostName } from "./domain-name.ts";
 import { rejectRequest } from "./rejection.ts";
@@ -119,11 +121,6 @@ export function hasAddress({ host }: PeerUrl): boolean {
   return /^[\d.]+$|:/.test(host);
 }
 
-/** @param address An IP address in its shortest form. */
-export function isLoopbackAddress(address: string): boolean {
-  return address === "::1" || address.startsWith("127.");
-}
-
 interface Host {
   readonly host: string;
   /** ipaddr.js's name for the address block; undefined for a host name. */
@@ -152,5 +149,5 @@ function readIpv6(text: string): Host | undefined {
 
 function classifyReach({ host, range }: Host): Reach {
   if (range !== undefined) return REACH_BY_RANGE[range] ?? "other";
-  return host === "localhost" || host.endsWith(".localhost") ? "loopback" : "name";
+  return isLoopbackHost(host) ? "loopback" : "name";
 }

@@ -2,8 +2,10 @@
  * Lets a node advertise the URLs that it listens on, so that it needs two URL flags instead of four. etcd advertises
  * `localhost` and its default ports instead, wherever it listens. Pure.
  */
+
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
+import { isWildcardHost } from "#lib/local-host.ts";
 import { DEFAULT_NAME, DEFAULT_PEER_URL, type NodeSettings } from "./node-flags.ts";
 
 /** Replaces each advertised flag that is not given with its listen flag, if that names one address. */
@@ -28,6 +30,7 @@ export function advertiseListenUrls(settings: NodeSettings, given: GivenFlags): 
  * several hosts, one is usually loopback, which would lead other machines to themselves.
  */
 export function namesOneAddress(urls: readonly ListenUrl[]): boolean {
-  const isWildcard = (host: string): boolean => /^[0.:]*$/.test(host);
-  return urls.every(({ host, port }) => port !== 0 && !isWildcard(host) && host === urls[0]?.host);
+  return urls.every(
+    ({ host, port }) => port !== 0 && host !== "" && !isWildcardHost(host) && host === urls[0]?.host,
+  );
 }

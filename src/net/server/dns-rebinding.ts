@@ -2,8 +2,10 @@
  * A website can point its own name at this machine, and is then the same origin as our server (DNS rebinding, CVE-2018-5702).
  * The request still has that name as its Host. With TLS, the browser would reject our certificate for it.
  */
+
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
+import { isLoopbackHost } from "#lib/local-host.ts";
 
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   const agent = headers["user-agent"];
@@ -19,5 +21,5 @@ export function normalizeHostName(name: string): string {
 
 /** Whether no website can have this name. @param name A result of `normalizeHostName`. */
 export function isAddressOrLocalhost(name: string): boolean {
-  return isIP(name) !== 0 || name === "localhost" || name.endsWith(".localhost");
+  return isIP(name) !== 0 || isLoopbackHost(name);
 }

@@ -2,20 +2,15 @@
  * Resolves the host names in listen URLs. A name stands for those of its addresses that this machine has, and never for
  * a wildcard. It is resolved once, when the listeners open.
  */
+
 import { once } from "node:events";
-import { BlockList, createServer, isIPv6 } from "node:net";
+import { createServer } from "node:net";
 import type { Logger } from "pino";
 import { hasHostName } from "#etcd-core/config/node-checks.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
+import { isLoopbackHost, isWildcardHost } from "#lib/local-host.ts";
 import { type AddressResolver, describeLookupFailure, systemResolver } from "#lib/resolver.ts";
-
-/** DNS filters answer with these for a blocked name. The list also matches other spellings, such as `::ffff:0.0.0.0`. */
-const WILDCARDS = new BlockList();
-WILDCARDS.addAddress("0.0.0.0");
-WILDCARDS.addAddress("::", "ipv6");
-
-const LOOPBACK = /^(?:127\.|::1$)/;
 
 /**
  * Replaces each URL that has a host name with one URL for each address. They keep their `text`, for messages. An address
@@ -33,7 +28,7 @@ export async function resolveListenUrls(
   for (const url of urls.filter(hasHostName)) {
     const addresses = await findOwnAddresses(flag, url, names);
     // Debian's /etc/hosts maps the machine's own name to 127.0.1.1.
-    if (addresses.every((address) => LOOPBACK.test(address)))
+    if (addresses.every(isLoopbackHost))
       logger.warn(
         { hint: "if they need to, correct /etc/hosts or listen on an IP address" },
         `${flag} ${url.text} resolves only to loopback (${addresses.join(", ")}), so other machines cannot connect`,
@@ -68,7 +63,8 @@ async function findOwnAddresses(
 
 /** Tries to bind the address, because Node's list of interfaces lacks 127.0.1.1 and any interface without a link. */
 async function isOwnAddress(address: string): Promise<boolean> {
-  if (WILDCARDS.check(address, isIPv6(address) ? "ipv6" : "ipv4")) return false;
+  // DNS filters answer with a wildcard address for a blocked name.
+  if (isWildcardHost(address)) return false;
   const server = createServer((socket) => socket.destroy());
   try {
     await once(server.listen(0, address), "listening");

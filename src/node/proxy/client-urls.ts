@@ -7,15 +7,12 @@ import { networkInterfaces } from "node:os";
 import type { Member } from "#etcd-api/peers/member.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
+import { isLocalHost, isWildcardHost } from "#lib/local-host.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
 import { resolveHost } from "./peers.ts";
 
-const WILDCARDS = new Set(["0.0.0.0", "::"]);
-const LOCALHOST = new Set(["localhost", "127.0.0.1", "::1", ...WILDCARDS]);
-
-function isLocalHost(host: string): boolean {
-  return LOCALHOST.has(host.toLowerCase()) || /^127(?:\.\d+){3}$/.test(host);
-}
+/** A listener on one of these names or addresses is taken to answer on the others too. */
+const LOCALHOST = new Set(["localhost", "127.0.0.1", "::1", "0.0.0.0", "::"]);
 
 function getHost(url: string): string {
   return parseDialTarget(url)?.host ?? "";
@@ -33,7 +30,7 @@ function isOwnUrl(url: string, listeners: readonly HostPort[]): boolean {
   const normalize = (host: string): string => (LOCALHOST.has(host) ? "localhost" : host);
   return listeners
     .filter(({ port }) => port === target.port)
-    .some(({ host }) => (WILDCARDS.has(host) ? isLocal(url) : normalize(host) === normalize(target.host)));
+    .some(({ host }) => (isWildcardHost(host) ? isLocal(url) : normalize(host) === normalize(target.host)));
 }
 
 async function isOwnHost(host: string): Promise<boolean> {

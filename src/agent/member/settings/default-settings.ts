@@ -1,10 +1,12 @@
 /** Decides which of etcd's settings the agent supplies, and their values. */
+
 import { isIP } from "node:net";
 import { findOpenListener } from "#etcd-core/config/lend-certificate.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type ListenUrl, parseUrls } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import type { MemberCredentials } from "../cluster-access.ts";
 import { getTlsPaths, type TlsPaths } from "../data/data-location.ts";
 import { type MemberSettings, toMemberSettings } from "./agent-settings.ts";
@@ -83,12 +85,12 @@ function chooseSettings(given: Given, placement: Placement, paths: TlsPaths): De
 /** If only the listen URLs or only the advertised URLs are given, the others get the same scheme and port. */
 function chooseUrls(given: Given, side: Side, listenHost: string, advertisedHost: string): SuppliedSettings {
   const urls = listUrls(given, side).filter(({ scheme }) => scheme.startsWith("http"));
-  const reachable = urls.filter(({ host }) => !isLoopback(host));
+  const reachable = urls.filter(({ host }) => !isLoopbackHost(host));
   const [model] = [...reachable.filter(isHttps), ...reachable, ...urls.filter(isHttps), ...urls];
   const { scheme = "https", port = side.port, host = "" } = model ?? {};
   const toUrl = (each: string): string => `${scheme}://${joinHostPort(each.replace("%", "%25"), port)}`;
   // Plain text is served only where the operator has asked for it.
-  const staysThere = isLoopback(host) || (scheme === "http" && isIP(host) !== 0);
+  const staysThere = isLoopbackHost(host) || (scheme === "http" && isIP(host) !== 0);
   return {
     [side.listen]: toUrl(staysThere ? host : listenHost),
     [side.advertise]: toUrl(WILDCARDS.has(host) ? advertisedHost : host),
@@ -127,10 +129,6 @@ function readUrls(given: Given, name: string): readonly ListenUrl[] {
 
 function isHttps({ scheme }: ListenUrl): boolean {
   return scheme === "https";
-}
-
-function isLoopback(host: string): boolean {
-  return /^(?:localhost|::1|127\.[\d.]+)$/.test(host);
 }
 
 interface MachineChoices {

@@ -12,6 +12,7 @@ import type { Logger } from "pino";
 import { createWaitLog } from "#agent/rules/wait-log.ts";
 import { createAbortableClock } from "#agent/system/abort.ts";
 import { EnvironmentError, formatProblem } from "#lib/errors.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import { Networks } from "#lib/networks.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
 import {
@@ -109,7 +110,7 @@ export function listLocalAddresses(): readonly ListedAddress[] {
       const flags = allFlags.get(address) ?? 0;
       if (scopeid || (flags & IFA_F.tentative) !== 0) return [];
       const isTemporary = (flags & (IFA_F.temporary | IFA_F.deprecated)) !== 0;
-      const isLoopback = address === "::1" || address.startsWith("127.");
+      const isLoopback = isLoopbackHost(address);
       const isVirtual = internal || /^(?:dummy|kube-ipvs)/.test(device);
       const link = isVirtual ? "virtual" : mac === NO_MAC ? "tunnel" : "ordinary";
       return { address, device, isTemporary, isLoopback, cidr: cidr ?? address, link };
@@ -160,7 +161,7 @@ function toNeighbour(address: string): string {
 async function findUnlisted(address: string): Promise<InterfaceAddress | undefined> {
   if (isIP(address) === 0 || address.includes("%")) return undefined;
   const source = await findSourceAddress(address);
-  const isLoopback = address.startsWith("127.") && source !== undefined;
+  const isLoopback = isLoopbackHost(address) && source !== undefined;
   return isLoopback || source === address ? { address, device: "", isLoopback } : undefined;
 }
 

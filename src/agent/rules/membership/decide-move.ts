@@ -1,6 +1,7 @@
 /** Decides how a running member at a new address corrects the peer URLs in its cluster's member list. Pure. */
 
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { findHttpHost, isLocalHost } from "#lib/local-host.ts";
 import type { MachineStatus } from "../machine-status.ts";
 import { formatMemberLabel, hasMoved, sharesUrl } from "../members.ts";
 
@@ -18,7 +19,7 @@ export type MoveDecision =
  */
 const PARKING_PORTS = [1, 2, 3, 4, 5, 6, 7, 8, 9];
 
-const LOCAL = /^unix|\/\/(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\]):/;
+const isLocal = (url: string): boolean => url.startsWith("unix") || isLocalHost(findHttpHost(url));
 
 /**
  * Decides whether to update the member's peer URLs. etcd ignores `--initial-advertise-peer-urls` after its first start,
@@ -37,9 +38,8 @@ export function decideMove(
   // Never update a learner's URLs, because that can make it look like a voter. Keep checking, though: it may still be
   // promoted if another member responds at its old address.
   if (own.isLearner) return { type: "wait", reason: `${differs}, and a learner cannot change its URLs` };
-  const gains = (pattern: RegExp): boolean =>
-    to.some((url) => pattern.test(url)) && !from.some((url) => pattern.test(url));
-  if (gains(LOCAL) || gains(/^http:/))
+  const gains = (has: (url: string) => boolean): boolean => to.some(has) && !from.some(has);
+  if (gains(isLocal) || gains((url) => url.startsWith("http:")))
     return {
       type: "reject",
       reason: `${differs}, which is local or has no TLS; correct the flag, or run \`etcdctl member update\``,

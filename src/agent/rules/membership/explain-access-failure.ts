@@ -2,8 +2,8 @@
 
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { findHttpHost, isLocalHost } from "#lib/local-host.ts";
 
-const LOCAL_URL = /^https?:\/\/(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\]):/;
 export const ADVERTISE_ADVICE = "set --advertise-client-urls on each member to its own address";
 
 /** The first match counts. A rejected certificate also makes members look silent, so it comes before `minority`. */
@@ -75,6 +75,6 @@ export function hidesClientUrls({
   peerUrls,
   clientUrls,
 }: Pick<ReportedMember, "peerUrls" | "clientUrls">): boolean {
-  const isLocal = (url: string): boolean => LOCAL_URL.test(url) || !url.startsWith("http");
+  const isLocal = (url: string): boolean => isLocalHost(findHttpHost(url)) || !url.startsWith("http");
   return clientUrls.every(isLocal) && !peerUrls.every(isLocal);
 }

@@ -1,7 +1,8 @@
 /** One look of `quorate token sync`: asks the client ports for their members, and then the members that those name. */
+
 import type { OperatorAccess } from "#agent/member/cluster-access.ts";
 import { fetchMemberList } from "#agent/member/read-cluster.ts";
-import { formatEndpoint, isLocalHost, parseEndpoints } from "#discovery/rules/endpoint.ts";
+import { formatEndpoint, parseEndpoints } from "#discovery/rules/endpoint.ts";
 import type { SyncMember, SyncView } from "#discovery-api/messages/sync.ts";
 import { SYNC_VIEW, SYNC_VIEWS_MAX } from "#discovery-api/messages/sync-schemas.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
@@ -9,6 +10,7 @@ import { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { isLocalHost } from "#lib/local-host.ts";
 import { matchesSchema } from "#lib/schema.ts";
 
 /** A longer list counts as no answer, so that a stranger cannot make our request too large for the service. */
@@ -69,7 +71,9 @@ export async function askMembers(first: readonly string[], asking: Asking): Prom
 /** A member that advertises localhost or 0.0.0.0 is asked at its peer host, where the records send clients too. */
 function listClientUrls({ client_urls, peer_urls }: Named): string[] {
   return parseEndpoints(client_urls)
-    .flatMap((it) => (isLocalHost(it) ? parseEndpoints(peer_urls).map(({ host }) => ({ ...it, host })) : it))
+    .flatMap((it) =>
+      isLocalHost(it.host) ? parseEndpoints(peer_urls).map(({ host }) => ({ ...it, host })) : it,
+    )
     .map(formatEndpoint);
 }
 

@@ -5,15 +5,10 @@ import type { SettingChange } from "#discovery-api/messages/token-status.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
+import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-
-const UNITS = [
-  ["d", 86_400_000],
-  ["h", 3_600_000],
-  ["m", 60_000],
-] as const;
 
 /** The list truncates a problem to this many characters, and omits its advice. `token show` has the whole text. */
 const PROBLEM_LENGTH_MAX = 100;
@@ -31,8 +26,10 @@ export function formatTokenList(tokens: readonly TokenSummary[], now: number): s
       formatMemberCount(token),
       truncate(token.running?.versions.join(",") ?? "", VERSIONS_LENGTH_MAX),
       formatLastContact(token, now),
-      formatRoughDuration(now - Date.parse(token.created_at)),
-      token.expires_at === undefined ? "never" : formatRoughDuration(Date.parse(token.expires_at) - now),
+      formatRoughDuration(now - Date.parse(token.created_at), "narrow"),
+      token.expires_at === undefined
+        ? "never"
+        : formatRoughDuration(Date.parse(token.expires_at) - now, "narrow"),
       token.problem && truncate(token.problem, PROBLEM_LENGTH_MAX),
     ]),
   ]);
@@ -48,7 +45,7 @@ function formatMemberCount({ kind, registered, size, proxy_count: proxies, runni
 
 function formatLastContact({ running }: TokenSummary, now: number): string | undefined {
   if (running?.seen_at === undefined) return undefined;
-  return running.contact ?? `${formatRoughDuration(now - Date.parse(running.seen_at))} ago`;
+  return running.contact ?? `${formatRoughDuration(now - Date.parse(running.seen_at), "narrow")} ago`;
 }
 
 export function formatTokenDetails(token: TokenDetails): string {
@@ -116,7 +113,7 @@ export function formatTokenDetails(token: TokenDetails): string {
 
 function formatHealth({ health, checked_at }: TokenSummary, now: number): string | undefined {
   return health && checked_at
-    ? `${health} (checked ${formatRoughDuration(now - Date.parse(checked_at))} ago)`
+    ? `${health} (checked ${formatRoughDuration(now - Date.parse(checked_at), "narrow")} ago)`
     : health;
 }
 
@@ -126,11 +123,6 @@ function formatHealth({ health, checked_at }: TokenSummary, now: number): string
  */
 export function formatEscapedTable(rows: readonly (readonly (string | undefined)[])[]): string {
   return alignColumns(rows.map((row) => row.map((cell) => toPrintable(cell || "-")))).join("\n");
-}
-
-function formatRoughDuration(ms: number): string {
-  const [unit, length] = UNITS.find(([, each]) => ms >= 2 * each) ?? ["s", 1000];
-  return `${Math.max(0, Math.round(ms / length))}${unit}`;
 }
 
 export function formatSettingChange({

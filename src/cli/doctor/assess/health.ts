@@ -12,7 +12,7 @@ import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { type Member, MemberSchema, type StatusResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
-import { plural } from "#lib/plural.ts";
+import { formatRoughDuration } from "#lib/rough-duration.ts";
 import type { EndpointFacts, HealthFacts } from "../collect/health.ts";
 import {
   assessSize,
@@ -255,7 +255,7 @@ function* assessLeaderChanges(responding: readonly RespondingEndpoint[], now: Da
   const { changes, hours } = worst;
   yield error(
     "leader_changes",
-    `the leader has changed ${changes} times in ${hours < 2 ? plural(Math.ceil(hours * 60), "minute") : `${Math.round(hours)} hours`}; writes pause during each election`,
+    `the leader has changed ${changes} times in ${formatRoughDuration(hours * 3_600_000)}; writes pause during each election`,
     "look for a slow disk, CPU overload or packet loss; `quorate doctor -- etcd …` measures a member's disk and network latency",
   );
 }

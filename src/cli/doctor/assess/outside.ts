@@ -4,13 +4,13 @@ import { describeProbeFailure, type ProbeFailure } from "#cli/support/server-pro
 import { excerpt } from "#discovery-api/client/http/excerpt.ts";
 import type { About } from "#discovery-api/messages/about.ts";
 import { NO_CHALLENGE } from "#discovery-api/messages/protocol.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { HttpResponse } from "#net/client/http-client.ts";
 import type { PresentedCertificate, ProbeResult } from "#net/client/probe-connection.ts";
 import { formatUtcDay, isRenewalOverdue } from "#net/pki/certificate-faults.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
-import { isLoopback } from "../hosts.ts";
 import { assessPresentedCertificate } from "./certificate.ts";
 import { describeMissingGrpc } from "./service.ts";
 
@@ -146,7 +146,7 @@ function* assessApi({ url, host, health, about, grpcFailure }: OutsideFacts): Ge
       `${url}/about does not describe the service, so its discovery URLs, port 80 and DNS were not checked`,
       "let any proxy in front of the service pass that path",
     );
-  else if (!isLoopback(host) && new URL(about.url).origin !== new URL(url).origin)
+  else if (!isLoopbackHost(host) && new URL(about.url).origin !== new URL(url).origin)
     yield warning(
       "service_url_differs",
       `the service returns discovery URLs that begin with ${about.url}, not ${url}`,
@@ -158,7 +158,7 @@ function* assessExposure(facts: OutsideFacts): Generator<Finding> {
   const { url, host, addresses, about, metrics, challenge, plainHealth } = facts;
   if (about?.public !== true) return;
   // Skip loopback addresses, because the service always serves its metrics to its own machine.
-  if (metrics?.status === 200 && metrics.body.includes("# TYPE ") && !addresses.some(isLoopback))
+  if (metrics?.status === 200 && metrics.body.includes("# TYPE ") && !addresses.some(isLoopbackHost))
     yield warning(
       "metrics_public",
       `anybody can read ${url}/metrics`,

@@ -1,9 +1,9 @@
 /** Compares a zone's name servers with each other and with this machine's resolver. Pure. */
 
 import ipaddr from "ipaddr.js";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
-import { isLoopback } from "../hosts.ts";
 
 /** The members as one server or resolver sees them. */
 export interface DnsView {
@@ -173,7 +173,7 @@ function findDifference(one: DnsView, other: DnsView): readonly [string, string]
   for (const [host, theirs] of other.addresses) {
     const ours = one.addresses.get(host);
     // /etc/hosts often maps the machine's own name to a loopback address.
-    if (ours !== undefined && !ours.some((address) => theirs.includes(address) || isLoopback(address)))
+    if (ours !== undefined && !ours.some((address) => theirs.includes(address) || isLoopbackHost(address)))
       return [`${formatList(ours)} for ${host}`, formatList(theirs)];
   }
   return undefined;

@@ -4,13 +4,14 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { type ListenUrl, parseUrl } from "#lib/flags/go-url.ts";
+import { isLoopbackHost, isWildcardHost } from "#lib/local-host.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { probeConnection } from "#net/client/probe-connection.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { NO_TLS } from "#net/pki/tls.ts";
 import { resolveHost } from "../dns-query.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
-import { isLoopback, isWildcard, parseListedMembers } from "../hosts.ts";
+import { parseListedMembers } from "../hosts.ts";
 
 interface Side {
   readonly flag: string;
@@ -71,11 +72,11 @@ async function tryUrl(
   const bound = await Promise.all(
     fitting.map(({ host }) => resolveHost(host === "localhost" ? "127.0.0.1" : host)),
   );
-  if (own.length > 0 && fitting.some(({ host }) => isWildcard(host))) return undefined;
+  if (own.length > 0 && fitting.some(({ host }) => isWildcardHost(host))) return undefined;
   if (bound.flat().some((address) => own.includes(address))) return undefined;
   // Debian maps the machine's name to 127.0.1.1, which says nothing about the address that other machines get.
-  const isMasked = isIP(url.host) === 0 && !isLoopback(url.host) && addresses.every(isLoopback);
-  const isOpen = listeners.some(({ host }) => !isLoopback(host));
+  const isMasked = isIP(url.host) === 0 && !isLoopbackHost(url.host) && addresses.every(isLoopbackHost);
+  const isOpen = listeners.some(({ host }) => !isLoopbackHost(host));
   const mayForward =
     own.length === 0 || isMasked
       ? isOpen
@@ -89,8 +90,8 @@ async function tryUrl(
 }
 
 const isOwnAddress = (address: string): boolean =>
-  isLoopback(address) ||
-  isWildcard(address) ||
+  isLoopbackHost(address) ||
+  isWildcardHost(address) ||
   Object.values(networkInterfaces())
     .flat()
     .some((each) => each?.address === address.split("%")[0]);

@@ -13,9 +13,10 @@ import {
 } from "#discovery/rules/activity.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
+import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { type Bars, type Chart, chart } from "#net/web/chart.ts";
 import type { Markup } from "#net/web/components.ts";
-import { formatShortDuration, renderDate } from "./time-text.ts";
+import { renderDate } from "./time-text.ts";
 
 /** The maximum number of outages in the list. Earlier outages appear only in the charts. */
 const LISTED_OUTAGES_MAX = 5;
@@ -79,13 +80,13 @@ export class ActivityView {
   buildCompletionSeries(): Series {
     const median = computeMedianMs(addCounts(this.#buckets.map(({ counts }) => counts)));
     const values = this.#buckets.map(({ counts }) => computeMedianMs(counts));
-    const peak = formatShortDuration(Math.max(...values.map((value) => value ?? 0)));
+    const peak = formatRoughDuration(Math.max(...values.map((value) => value ?? 0)), "short");
     return {
       name: "Time to complete",
-      headline: median === undefined ? "No data" : formatShortDuration(median),
+      headline: median === undefined ? "No data" : formatRoughDuration(median, "short"),
       note: median === undefined ? "in this period" : `median, peak ${peak}`,
       values,
-      format: formatShortDuration,
+      format: (ms) => formatRoughDuration(ms, "short"),
     };
   }
 
@@ -127,7 +128,7 @@ export class ActivityView {
       .slice(-LISTED_OUTAGES_MAX)
       .map(
         ([from, to]) =>
-          html`<li>${renderDate(from)} <span>down for ${formatShortDuration(to - from)}</span></li>`,
+          html`<li>${renderDate(from)} <span>down for ${formatRoughDuration(to - from, "short")}</span></li>`,
       );
     const earlier = this.#outages.length - items.length;
     const { since } = this.#activity;

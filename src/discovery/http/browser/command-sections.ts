@@ -5,7 +5,7 @@ import { listClientTargets } from "#discovery/rules/client-targets.ts";
 import { isComplete, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { isInOwnDomain } from "#discovery/rules/dns-token.ts";
-import { formatEndpoint, isLocalHost, parseEndpoints } from "#discovery/rules/endpoint.ts";
+import { formatEndpoint, parseEndpoints } from "#discovery/rules/endpoint.ts";
 import { listMembersIn } from "#discovery/rules/fleet.ts";
 import {
   type ClientEntry,
@@ -14,6 +14,7 @@ import {
 } from "#discovery/rules/follow/client-entries.ts";
 import type { Followed } from "#discovery/rules/follow/known-members.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
+import { isLocalHost } from "#lib/local-host.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { copyable, formatMessageHtml, type Markup, type Tab, tabs } from "#net/web/components.ts";
 import {
@@ -150,7 +151,8 @@ function listSeenClientUrls(
       const member = cluster.observation?.members.find((each) => each.id === id);
       const advertised = parseEndpoints(member?.clientUrls ?? []).filter(
         (url) =>
-          !isLocalHost(url) && (url.scheme === "https" || !isInOwnDomain(cluster, url.host.toLowerCase())),
+          !isLocalHost(url.host) &&
+          (url.scheme === "https" || !isInOwnDomain(cluster, url.host.toLowerCase())),
       );
       const best =
         advertised.find(({ port }) => port === endpoints[0]?.port) ?? advertised[0] ?? endpoints[0];

@@ -2,10 +2,12 @@
  * The names and ports that a token's page gives to members. The start commands and the commands that check the
  * cluster both use this plan, because members register no client URLs. Pure.
  */
+
 import type { FoundingCluster, Scheme, TokenCluster } from "#discovery/rules/cluster.ts";
 import { getWantedSize, listCurrentVoters } from "#discovery/rules/current-members.ts";
 import { parseKnownUrls } from "#discovery/rules/peer-url.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 
 export interface PlannedMember {
   /** Undefined stands for the host name of the machine that runs the command. */
@@ -27,11 +29,6 @@ const BLOCKS = 400;
 const BLOCK_PORTS = 20;
 /** The number of members that fit in one block. */
 const LOCAL_MEMBERS_MAX = BLOCK_PORTS / 2 - 1;
-
-/** @param host The host of a URL, with brackets around an IPv6 address. */
-export function isLoopbackUrlHost(host: string): boolean {
-  return /^(?:localhost|127\.[\d.]+|\[::1\])$/i.test(host);
-}
 
 /** Returns the scheme of the members' peer URLs, which is http until the first member is known. */
 export function getPeerScheme(cluster: TokenCluster): Scheme {
@@ -83,7 +80,7 @@ export function listKnownMembers(cluster: TokenCluster, defaultClientPort: numbe
   return voters.map(({ member, url: { scheme, host: bare, port } }, at) => {
     const host = bare.includes(":") ? `[${bare.replace("%", "%25")}]` : bare;
     const isGuessed =
-      isLoopbackUrlHost(host) && (cluster.settings.clientPort === undefined || port >= FIRST_PORT);
+      isLoopbackHost(host) && (cluster.settings.clientPort === undefined || port >= FIRST_PORT);
     const isShared = isGuessed || byHost.get(bare)?.length !== 1;
     const ownPort = (peerPorts.has(port - 1) ? spare[at]?.clientPort : undefined) ?? port - 1;
     const clientPort = isShared ? ownPort : (cluster.settings.clientPort ?? defaultClientPort);
@@ -101,7 +98,7 @@ export function listKnownMembers(cluster: TokenCluster, defaultClientPort: numbe
 export function fitsOneMachine(cluster: TokenCluster, known: readonly PlannedMember[]): boolean {
   return (
     getWantedSize(cluster) <= LOCAL_MEMBERS_MAX &&
-    known.every(({ peerScheme, host }) => peerScheme === "http" && isLoopbackUrlHost(host))
+    known.every(({ peerScheme, host }) => peerScheme === "http" && isLoopbackHost(host))
   );
 }
 
@@ -124,7 +121,7 @@ export function planMissingLocalMembers(
 /** Plans a proxy on loopback. Beside members on the same machine, it gets the last client port of the token's block. */
 export function planProxy(cluster: TokenCluster, known: readonly PlannedMember[]): PlannedMember {
   const schemes = { peerScheme: getPeerScheme(cluster), clientScheme: getClientScheme(cluster) };
-  const isLocal = known.every(({ host }) => isLoopbackUrlHost(host));
+  const isLocal = known.every(({ host }) => isLoopbackHost(host));
   const local = isLocal ? planLocalMembers(cluster.token, LOCAL_MEMBERS_MAX + 1).at(-1) : undefined;
   if (local !== undefined) return { ...local, ...schemes, name: "proxy" };
   return { ...schemes, name: undefined, host: "127.0.0.1", peerPort: 2380, clientPort: 2379 };

@@ -2,18 +2,8 @@
 
 import { html } from "hono/html";
 import { plural } from "#lib/plural.ts";
+import { TIME_UNITS } from "#lib/rough-duration.ts";
 import type { Markup } from "#net/web/components.ts";
-
-const UNITS = [
-  ["day", 86_400_000],
-  ["hour", 3_600_000],
-  ["minute", 60_000],
-] as const;
-const SHORT_UNITS = [
-  ["days", 86_400_000],
-  ["h", 3_600_000],
-  ["min", 60_000],
-] as const;
 
 /** Formats milliseconds since 1970 as `31 Dec 2026, 18:30 UTC`. */
 export function renderDate(ms: number): Markup {
@@ -23,25 +13,19 @@ export function renderDate(ms: number): Markup {
 
 /** Formats a past time as `2 days ago` or `just now`. */
 export function renderTimeAgo(ms: number, now: number): Markup {
-  for (const [unit, length] of UNITS) {
-    const count = Math.floor((now - ms) / length);
-    if (count > 0) return renderTimeElement(ms, `${plural(count, unit)} ago`);
-  }
-  return renderTimeElement(ms, "just now");
+  const unit = TIME_UNITS.find((each) => each.long !== "second" && now - ms >= each.ms);
+  return renderTimeElement(
+    ms,
+    unit ? `${plural(Math.floor((now - ms) / unit.ms), unit.long)} ago` : "just now",
+  );
 }
 
 /** Formats milliseconds exactly, as `7 days` or `90 minutes`. */
 export function formatExactDuration(ms: number): string {
-  const [unit, length] = UNITS.find(([, each]) => ms % each === 0) ?? ["second", 1000];
-  return plural(ms / length, unit);
+  const unit = TIME_UNITS.find((each) => ms % each.ms === 0) ?? TIME_UNITS[3];
+  return plural(ms / unit.ms, unit.long);
 }
 
 function renderTimeElement(ms: number, text: string): Markup {
   return html`<time datetime="${new Date(ms).toISOString()}">${text}</time>`;
-}
-
-/** Formats a duration as `45 s`, `2.5 min`, `14 h` or `3 days`. */
-export function formatShortDuration(ms: number): string {
-  const [unit, length] = SHORT_UNITS.find(([, least]) => ms >= 2 * least) ?? ["s", 1000];
-  return `${Number((ms / length).toFixed(ms < 10 * length ? 1 : 0))} ${unit}`;
 }

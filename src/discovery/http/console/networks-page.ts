@@ -16,9 +16,9 @@ import {
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { getErrorMessage, hasCode } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { banner, formatMessageHtml, hiddenFields, type Markup, seeOther } from "#net/web/components.ts";
 import { getRelativeRoot, type Page, type PageContent } from "#net/web/page.ts";
-import { formatShortDuration } from "../browser/time-text.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
 import {
   defineFromFlags,
@@ -162,8 +162,8 @@ function describeFilters({ networks, label, olderThanMs, newerThanMs }: PurgeQue
   const filters = [
     networks && `from ${networks.length === 1 ? networks[0] : plural(networks.length, "network")}`,
     label && `with the label ${label}`,
-    olderThanMs && `older than ${formatShortDuration(olderThanMs)}`,
-    newerThanMs && `newer than ${formatShortDuration(newerThanMs)}`,
+    olderThanMs && `older than ${formatRoughDuration(olderThanMs, "short")}`,
+    newerThanMs && `newer than ${formatRoughDuration(newerThanMs, "short")}`,
   ];
   return `Tokens ${filters.filter(Boolean).join(", ")}`;
 }

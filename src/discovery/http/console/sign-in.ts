@@ -6,10 +6,10 @@ import { html } from "hono/html";
 import { parse } from "hono/utils/cookie";
 import { hashKey, type KeyFile, parseKeyField } from "#discovery/access/key-file.ts";
 import type { SignInLink } from "#discovery/access/sign-in-link.ts";
-import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
 import { describeForClient } from "#discovery/registry/store.ts";
 import { RetryLaterError } from "#discovery/rules/rejection.ts";
 import { hasCode } from "#lib/errors.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { banner, copyable, formatMessageHtml, hiddenFields, seeOther, verdict } from "#net/web/components.ts";
 import type { PageContent } from "#net/web/page.ts";
@@ -78,8 +78,7 @@ function signInWithLink({ clients, logger }: HttpServices, link: SignInLink): Ht
  */
 function requireDirectRequest({ clients }: HttpServices): HttpMiddleware {
   return (c, next) => {
-    const host = new URL(c.req.url).hostname.replaceAll(/[[\]]/g, "");
-    return clients.isLocal(c) && isLoopbackHost(host)
+    return clients.isLocal(c) && isLoopbackHost(new URL(c.req.url).hostname)
       ? next()
       : serveConsolePage(c, renderDisabledPage(getRootPath(c)), { status: 403 });
   };

@@ -1,6 +1,7 @@
 /** Selects the members that an observed token gives to clients, and the client URLs that say something about them. Pure. */
+import { isLocalHost } from "#lib/local-host.ts";
 import { isInOwnDomain } from "../dns-token.ts";
-import { type Endpoint, isLocalHost, parseEndpoints } from "../endpoint.ts";
+import { type Endpoint, parseEndpoints } from "../endpoint.ts";
 import { getObservedCondition } from "./condition.ts";
 import { type Followed, type KnownMember, listKnownMembers } from "./known-members.ts";
 
@@ -49,9 +50,9 @@ export function listOwnClients(cluster: Followed, { observed, addresses }: Known
     ({ host }) => hosts.includes(host.toLowerCase()) || isInOwnDomain(cluster, host.toLowerCase()),
   );
   if (own.length > 0) return own;
-  const remotePorts = all.filter((url) => !isLocalHost(url)).map(({ port }) => port);
+  const remotePorts = all.filter((url) => !isLocalHost(url.host)).map(({ port }) => port);
   return all.filter(
-    (url) => isLocalHost(url) && (remotePorts.length === 0 || remotePorts.includes(url.port)),
+    (url) => isLocalHost(url.host) && (remotePorts.length === 0 || remotePorts.includes(url.port)),
   );
 }
 
