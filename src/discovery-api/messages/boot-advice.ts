@@ -1,5 +1,7 @@
 /** Advice for mistakes at the first boot, so that a member's log, its token's page and doctor agree. Pure. */
 
+import { quoteForShell } from "#lib/quote-for-shell.ts";
+
 interface Registered {
   readonly id: string;
   readonly protocol: "v2" | "v3";
@@ -9,7 +11,7 @@ interface Registered {
 export function describeRemoval({ id, protocol }: Registered): string {
   // A removal drops the other v3 registrations too.
   const others = protocol === "v3" ? "restart the other waiting members, " : "";
-  return `stop that member, remove its registration with \`curl -X DELETE DISCOVERY_URL/${id}\`, ${others}and start it again`;
+  return `stop that member, remove its registration with \`curl -X DELETE DISCOVERY_URL/${quoteForShell(id)}\`, ${others}and start it again`;
 }
 
 /**
@@ -30,7 +32,7 @@ export function adviseOnTaken(taken: "name" | "url", holder: Registered, isSameM
  * ever run.
  */
 export function adviseOnWrongFounder(id: string): string {
-  return `stop it, run \`etcdctl member remove ${id}\` and \`etcdctl member add NAME --peer-urls=URL\`, and start it with an empty data directory and the printed settings instead of its discovery flags`;
+  return `stop it, run \`etcdctl member remove ${quoteForShell(id)}\` and \`etcdctl member add NAME --peer-urls=URL\`, and start it with an empty data directory and the printed settings instead of its discovery flags`;
 }
 
 export const CHECK_TOKEN = "check that the token is exactly the one that the other members have";
