@@ -18,7 +18,7 @@ const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 /** All bundles share the error classes, so that `instanceof` works across them. */
 const ERRORS = "src/lib/errors.ts";
 /** All bundles share one copy of the S3 library. */
-const S3 = "src/agent/backup/s3/s3-destination.ts";
+const S3 = "src/backup/s3/s3-destination.ts";
 /**
  * All bundles also share these libraries, which the service, the node and the commands would otherwise each contain.
  */

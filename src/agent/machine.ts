@@ -7,6 +7,7 @@ import type { Logger } from "pino";
 import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { Protection } from "#discovery-api/signed/protection.ts";
+import type { ProgramVersion } from "#etcd-core/cluster/check-version.ts";
 import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
 import type { FoundedCluster } from "#etcd-core/members/founding.ts";
 import type { AgentApi, PieceQuery } from "./rules/agent-api.ts";
@@ -24,7 +25,6 @@ import type {
   StoredData,
 } from "./rules/machine-status.ts";
 import type { PeerProbeResult } from "./rules/machine-survey.ts";
-import type { ProgramVersion } from "./rules/membership/check-version.ts";
 import type { RunningCluster } from "./rules/membership/survey.ts";
 import type { AppliedPieces, BackupOrigin, Carryover } from "./rules/recovery/recovery-request.ts";
 import type { MaintenanceWindow } from "./rules/space.ts";

@@ -28,8 +28,8 @@ import type {
   RestartResult,
 } from "./rules/agent-api.ts";
 import { type Greeting, recordAttempt, rememberLearner } from "./rules/agent-state.ts";
+import { holdBackup } from "./rules/backups/held-backups.ts";
 import type { KeySummary, LeaseSummary, PrefixOrder, PreviewOrder } from "./rules/backups/restored-keys.ts";
-import { holdBackup } from "./rules/backups/retention.ts";
 import type { Readiness } from "./rules/health/readiness.ts";
 import {
   CHECKING_JOIN,

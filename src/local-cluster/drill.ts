@@ -5,9 +5,6 @@
 
 import { rmSync } from "node:fs";
 import { resolve } from "node:path";
-import { adviseOnLocation } from "#agent/backup/backup-flags.ts";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
 import { estimateFetchMemoryMib, PIECES_MEMORY_MIB, runBackupJob } from "#agent/backup/jobs/run-job.ts";
 import { getReach } from "#agent/rules/backups/pieces.ts";
 import {
@@ -19,8 +16,11 @@ import {
   getReachTime,
 } from "#agent/rules/backups/restore-target.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
+import { adviseOnLocation } from "#backup/backup-flags.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
+import type { BackupStoreAccess } from "#backup/backup-store.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
@@ -34,6 +34,7 @@ import {
   toProblem,
 } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
+import { formatTime } from "#lib/format-time.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { CertificateAccess } from "./certificate-access.ts";

@@ -1,6 +1,7 @@
 /** Steps 1 and 2 of a recovery, which `quorate status` shares: find the machines, and ask each of them. */
 
 import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
+import { compareNames } from "#discovery-api/signed/members.ts";
 import type { Announcement, Report } from "#discovery-api/signed/messages.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import type { AgentNetwork } from "../machine.ts";
@@ -14,7 +15,6 @@ import type {
   MachineSurvey,
   PeerProbeResult,
 } from "../rules/machine-survey.ts";
-import { compareNames } from "../rules/members.ts";
 
 /** The maximum number of addresses to ask, so that no response can make the search endless. */
 const TARGETS_MAX = 1024;

@@ -2,15 +2,16 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import { listVoters } from "#discovery-api/signed/members.ts";
 import type { Report } from "#discovery-api/signed/messages.ts";
 import type { Protection } from "#discovery-api/signed/protection.ts";
+import { isSecure } from "#etcd-api/peers/member.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import { type Contact, isSecure, listAgentAddresses } from "../rules/contact.ts";
+import { type Contact, listAgentAddresses } from "../rules/contact.ts";
 import { chooseCluster } from "../rules/health/cluster-status.ts";
 import { type ClusterMembers, isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { MachineSurvey } from "../rules/machine-survey.ts";
-import { listVoters } from "../rules/members.ts";
 import { findMachines, type MachineHints, readHints } from "./find-machines.ts";
 import type { AgentAccess } from "./operator-access.ts";
 

@@ -1,18 +1,18 @@
 /** Chooses the certificates with which an operator's command calls the agents and the members. */
 
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
-import { UsageError } from "#lib/errors.ts";
-import { silentLogger } from "#lib/log/logger.ts";
-import { loadNodeTls } from "#lib/node-tls.ts";
-import type { ClientTls } from "#net/pki/tls.ts";
-import type { AgentNetwork } from "../machine.ts";
 import {
   type MemberCredentials,
   type OperatorAccess,
   openClientAccess,
   openOperatorAccess,
-} from "../member/cluster-access.ts";
-import { isSecure } from "../rules/contact.ts";
+} from "#etcd-api/client/member-credentials.ts";
+import { isSecure } from "#etcd-api/peers/member.ts";
+import { UsageError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
+import type { AgentNetwork } from "../machine.ts";
 import { AgentClient } from "./agent-client.ts";
 import { findLocalAgent, type LocalAgent, openRecordedFile } from "./local-agent.ts";
 import type { PortRecord } from "./port-record.ts";

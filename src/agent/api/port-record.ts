@@ -2,11 +2,11 @@
 
 import { join, resolve } from "node:path";
 import * as v from "valibot";
+import type { MemberCredentials } from "#etcd-api/client/member-credentials.ts";
+import { getAgentFolder } from "#etcd-core/data-dir/data-paths.ts";
 import { type Owner, readForeignFile } from "#lib/files/foreign-files.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import type { Schema } from "#lib/schema.ts";
-import type { MemberCredentials } from "../member/cluster-access.ts";
-import { getAgentFolder } from "../member/data/data-location.ts";
 import { PORT } from "../rules/schemas.ts";
 import type { PeerFiles } from "./port-tls.ts";
 

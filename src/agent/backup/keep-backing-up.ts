@@ -2,19 +2,19 @@
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
+import type { BackupStoreAccess } from "#backup/backup-store.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import { holdLease } from "#etcd-api/client/hold-lease.ts";
 import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { toNumericId } from "#etcd-api/proto/member-id.ts";
-import { getAgentFolder } from "../member/data/data-location.ts";
+import { getAgentFolder } from "#etcd-core/data-dir/data-paths.ts";
 import { createOwnConnector } from "../member/own-connector.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import type { MemberIds } from "../rules/machine-status.ts";
 import type { AgentContext, BackupWorker } from "../state/agent-context.ts";
 import { withConnection } from "../system/abort.ts";
 import { readTokenKey } from "../token/open-token.ts";
-import { deriveBackupKeys } from "./backup-format.ts";
-import type { BackupStoreAccess } from "./backup-store.ts";
 import { PIECES_MEMORY_MIB, runBackupJob } from "./jobs/run-job.ts";
 import { readClusterHead } from "./save-snapshot.ts";
 

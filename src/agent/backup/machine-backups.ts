@@ -1,14 +1,16 @@
 /** Runs a machine's backup schedule and its chains while its member runs, and keeps the backup status in the agent's state. */
 
+import { BackupError } from "#backup/backup-error.ts";
+import type { BackupInfo } from "#backup/backup-info.ts";
+import type { RetentionFacts } from "#backup/retention.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import { EnvironmentError, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import type { BackupSettings } from "../member/settings/agent-settings.ts";
 import type { BackupRequest, PieceQuery } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
-import type { BackupInfo } from "../rules/backups/backup-info.ts";
 import { type BackupIo, BackupSchedule, type BackupTurn } from "../rules/backups/backup-schedule.ts";
-import { BackupError, updateBackupStatus } from "../rules/backups/backup-status.ts";
-import { listHeldBackups, type RetentionFacts } from "../rules/backups/retention.ts";
+import { updateBackupStatus } from "../rules/backups/backup-status.ts";
+import { listHeldBackups } from "../rules/backups/held-backups.ts";
 import type { ListedBackup, MachineStatus, MemberIds } from "../rules/machine-status.ts";
 import type { AgentContext, BackupKeeper, BackupWorker, StateStore } from "../state/agent-context.ts";
 import { withScope } from "../system/abort.ts";

@@ -2,19 +2,19 @@
 
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
-import { isRemote } from "#agent/backup/backup-flags.ts";
+import { BackupError } from "#backup/backup-error.ts";
+import { isRemote } from "#backup/backup-flags.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import { ANY_KEY, type MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { toNumber } from "#etcd-api/proto/codec.ts";
 import { KV, Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
-import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { type DataLocation, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { toProblem } from "#lib/errors.ts";
 import { measureDisk } from "#lib/files/measure-disk.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { type DataLocation, findExistingFolder } from "../member/data/data-location.ts";
-import { checkSnapshot, type DatabaseScan } from "../member/data/database-file.ts";
-import { BackupError } from "../rules/backups/backup-status.ts";
+import { findExistingFolder } from "../member/data/data-location.ts";
+import { checkSnapshot, type DatabaseScan } from "../member/data/scan-database.ts";
 
 /**
  * The space to leave free for the member's next log segments, of 64 MB each. A larger snapshot takes longer, so the

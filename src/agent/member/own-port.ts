@@ -1,6 +1,7 @@
 /** Sends requests to the client port or the peer port of this machine's member, and never to another machine. */
 
 import { networkInterfaces } from "node:os";
+import { isSecure } from "#etcd-api/peers/member.ts";
 import { type EnvironmentError, getErrorCode, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
@@ -11,7 +12,6 @@ import { ConnectionPool } from "#net/client/http-request.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import type { KeyPairFiles } from "#net/pki/key-pair.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
-import { isSecure } from "../rules/contact.ts";
 
 /** A connection is kept for this long, because a TLS handshake costs more than the request. */
 const IDLE_MS = 30_000;

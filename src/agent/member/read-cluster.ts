@@ -3,7 +3,8 @@
 import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
 import type { ReportedAlarm, ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
-import { ANY_KEY, type MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { fetchMemberList, ignoreDenial } from "#etcd-api/client/fetch-member-list.ts";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
@@ -45,38 +46,6 @@ export async function readCluster(member: Pick<MemberConnection, "call" | "endpo
       cause,
     });
   }
-}
-
-/**
- * Returns the member list that a quorum agrees on.
- * @param deadline A `performance.now()` value.
- * @throws EtcdError, or EnvironmentError cluster_unavailable from a removed member.
- */
-export async function fetchMemberList(
-  member: Pick<MemberConnection, "call" | "endpoint">,
-  deadline: number,
-): Promise<{ readonly header: rpc.ResponseHeader; readonly members: readonly rpc.Member[] }> {
-  // etcd 3.4 lists members without asking a quorum, so first bring the member up to date with a linearizable read.
-  // Even a denied read has that effect, because etcd checks the permission afterwards.
-  await member.call(rpc.KV.method.range, ANY_KEY, deadline).catch(ignoreDenial);
-  const { header, members } = await member.call(
-    rpc.Cluster.method.memberList,
-    { linearizable: true },
-    deadline,
-  );
-  if (header !== undefined && members.some(({ ID }) => ID === header.memberId)) return { header, members };
-  throw new EnvironmentError("cluster_unavailable", `${member.endpoint} was removed from its cluster`);
-}
-
-function ignoreDenial(error: unknown): undefined {
-  const denials = [
-    "permissionDenied",
-    "userEmpty",
-    "maintenancePermissionDenied",
-    "maintenanceUserEmpty",
-  ] as const;
-  if (error instanceof EtcdError && denials.some((name) => error.is(name))) return undefined;
-  throw error;
 }
 
 /**

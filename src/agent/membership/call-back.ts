@@ -2,13 +2,13 @@
  * Both sides of the call-back check, which finds out whether the other machines can reach a newcomer or its learner.
  */
 
+import { listVoters, sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError, isExpectedError } from "#lib/errors.ts";
 import type { AgentNetwork, Machine } from "../machine.ts";
 import { type CallBackRequest, type CallBackResult, NoAnswerError } from "../rules/agent-api.ts";
 import { type Contact, listAgentAddresses, toContact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import { listVoters, sharesUrl } from "../rules/members.ts";
 import type { Survey } from "../rules/membership/survey.ts";
 import type { VoterProbeResult } from "../rules/membership/watch-learner.ts";
 import type { AgentContext } from "../state/agent-context.ts";

@@ -1,10 +1,10 @@
 /** Asks the peers whether this machine's member may start with the data on its disk. */
 
+import { sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { assert } from "#lib/assert.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import type { ClusterMembers, DataStatus } from "../rules/machine-status.ts";
-import { sharesUrl } from "../rules/members.ts";
 import {
   decideRestart,
   type OwnData,

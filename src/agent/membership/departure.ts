@@ -3,9 +3,9 @@
  * repeated. Pure: the simulator runs this class with its own cluster and clock.
  */
 
+import { formatMemberLabel, sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { formatMemberLabel, sharesUrl } from "../rules/members.ts";
 import {
   decideLeave,
   holdShrink,

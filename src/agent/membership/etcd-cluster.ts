@@ -3,6 +3,7 @@
  * member.
  */
 
+import { listMemberPeerUrls, listVoters } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { Auth, Cluster } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { formatId, toNumericId, withHexId } from "#etcd-api/proto/member-id.ts";
@@ -12,8 +13,7 @@ import type { ClusterLocation, OpenCluster } from "../machine.ts";
 import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
 import { toMember } from "../member/read-cluster.ts";
-import { listMemberPeerUrls, listVoters } from "../rules/members.ts";
-import { LEFT_KEY } from "../rules/membership/join-record.ts";
+import { LEFT_KEY } from "../rules/membership/cluster-keys.ts";
 import type { Admission, JoinLock, Survey } from "../rules/membership/survey.ts";
 import { MemberLink } from "./member-link.ts";
 import { StuckLeader } from "./stuck-leader.ts";

@@ -12,6 +12,7 @@ import {
 import type { Registrant } from "#discovery-api/client/registration/rules.ts";
 import { checkFounderProtection } from "#discovery-api/signed/check-protection.ts";
 import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";
+import { listMemberPeerUrls, sharesUrl } from "#discovery-api/signed/members.ts";
 import {
   CLOCK_SKEW_MAX_MS,
   type Descriptor,
@@ -28,7 +29,6 @@ import { EnvironmentError, getErrorMessage, hasCode, RefusedError } from "#lib/e
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { NonceMark } from "../rules/agent-state.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
-import { listMemberPeerUrls, sharesUrl } from "../rules/members.ts";
 import { createWaitLog, type JoinClock, type JoinLogger } from "../rules/wait-log.ts";
 
 /** The pause between reads grows with the time since the token last changed: one second after two minutes. */

@@ -1,6 +1,8 @@
 /** The one verified connection that carries a survey, the lock and a member change. No call is retried. */
 
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { JOIN_RECORD_KEY, parseJoinRecord } from "#discovery-api/health/join-record.ts";
+import { listVoters } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { EtcdClient } from "#etcd-api/client/etcd-client.ts";
 import { createUnavailableError, EtcdError } from "#etcd-api/client/etcd-error.ts";
@@ -14,14 +16,8 @@ import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { classifyClientFailure } from "../member/cluster-access.ts";
 import { toMember } from "../member/read-cluster.ts";
-import { listVoters } from "../rules/members.ts";
+import { getAlarmAdvice, JOIN_LOCK_KEY } from "../rules/membership/cluster-keys.ts";
 import { explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
-import {
-  getAlarmAdvice,
-  JOIN_LOCK_KEY,
-  JOIN_RECORD_KEY,
-  parseJoinRecord,
-} from "../rules/membership/join-record.ts";
 import type { JoinLock, Survey } from "../rules/membership/survey.ts";
 import { LOCK_TTL_SECONDS } from "./replacement.ts";
 import type { Leadership } from "./stuck-leader.ts";

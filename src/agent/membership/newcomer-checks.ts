@@ -1,16 +1,16 @@
 /** The checks that a machine runs before it changes the members of a running cluster, or becomes its proxy. */
 
 import { checkProtection, type MemberProtection } from "#discovery-api/signed/check-protection.ts";
+import { listVoters, sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { SIDES } from "#discovery-api/signed/protection.ts";
+import { checkStoredVersion, checkVersion } from "#etcd-core/cluster/check-version.ts";
 import { catchRejection, hasCode, type Problem, RefusedError } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
 import type { Machine, MemberNetwork } from "../machine.ts";
 import { type Contact, isPlainUrl, listRemoteUrls } from "../rules/contact.ts";
 import { checkRevoked } from "../rules/health/compare-settings.ts";
 import type { DataStatus, MachineStatus } from "../rules/machine-status.ts";
-import { listVoters, sharesUrl } from "../rules/members.ts";
-import { checkStoredVersion, checkVersion } from "../rules/membership/check-version.ts";
 import type { JoinDecision } from "../rules/membership/decide-join.ts";
 import type { Survey } from "../rules/membership/survey.ts";
 import { checkQuota } from "../rules/space.ts";

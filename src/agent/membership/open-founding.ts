@@ -1,8 +1,8 @@
 /** Connects `Founding` to a machine. */
 import { checkMemberName } from "#discovery-api/client/registration/rules.ts";
 import { isSameFounder } from "#discovery-api/signed/supersedes.ts";
+import { checkFounderVersions, type ProgramVersion } from "#etcd-core/cluster/check-version.ts";
 import type { Contact } from "../rules/contact.ts";
-import { checkFounderVersions, type ProgramVersion } from "../rules/membership/check-version.ts";
 import type { JoinLogger } from "../rules/wait-log.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { raceWithAbort } from "../system/abort.ts";

@@ -1,8 +1,10 @@
 /** Runs a Departure for a command: with the operator's credentials, within a time limit, and with a report at the end. */
 
 import { resizeToken } from "#discovery-api/client/signed/manage-token.ts";
+import { formatMemberLabel, listVoters } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import type { OperatorAccess } from "#etcd-api/client/member-credentials.ts";
 import { Cluster, Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { toNumericId } from "#etcd-api/proto/member-id.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
@@ -13,13 +15,12 @@ import { isMajority } from "#lib/quorum.ts";
 import { requestMember } from "#net/client/http-client.ts";
 import { type ClusterSearch, type LocatedCluster, locateCluster } from "../api/locate-cluster.ts";
 import type { AgentNetwork, Clock } from "../machine.ts";
-import { classifyClientFailure, type OperatorAccess, openMember } from "../member/cluster-access.ts";
+import { classifyClientFailure, openMember } from "../member/cluster-access.ts";
 import { readCluster } from "../member/read-cluster.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
-import { formatMemberLabel, listVoters } from "../rules/members.ts";
+import { LEFT_KEY, LEFT_NAMES_KEY, withLeft, withLeftName } from "../rules/membership/cluster-keys.ts";
 import type { LeaderSurvey } from "../rules/membership/decide-leave.ts";
-import { LEFT_KEY, LEFT_NAMES_KEY, withLeft, withLeftName } from "../rules/membership/join-record.ts";
 import { parseMemberMetrics, toPeerTraffic } from "../rules/membership/peer-traffic.ts";
 import type { JoinLock } from "../rules/membership/survey.ts";
 import { withConnection } from "../system/abort.ts";

@@ -4,11 +4,12 @@
  */
 
 import type { Registrant } from "#discovery-api/client/registration/rules.ts";
+import type { JoinRecord } from "#discovery-api/health/join-record.ts";
+import { formatMemberLabel, listVoters, sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { formatMemberLabel, listVoters, sharesUrl } from "../rules/members.ts";
 import {
   decideJoin,
   decidePromotion,
@@ -17,7 +18,6 @@ import {
   type JoinDecision,
   type Newcomer,
 } from "../rules/membership/decide-join.ts";
-import type { JoinRecord } from "../rules/membership/join-record.ts";
 import { type AssessedSurvey, assessSurvey, hasUnheardMember } from "../rules/membership/liveness.ts";
 import type { Admission, JoinLock, RunningCluster, Survey } from "../rules/membership/survey.ts";
 import { type LearnerEvidence, type LearnerWatch, watchLearner } from "../rules/membership/watch-learner.ts";

@@ -1,8 +1,8 @@
 /** Collects the evidence for `decideRestart`. Pure: the simulator runs this class with its own cluster and clock. */
 
+import { hasMoved } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { hasMoved } from "../rules/members.ts";
 import {
   decideRestart,
   type RestartDecision,

@@ -4,6 +4,8 @@
  * responses.
  */
 
+import { JOIN_RECORD_KEY } from "#discovery-api/health/join-record.ts";
+import { formatMemberLabel, hasMoved, listMemberPeerUrls } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { Cluster, KV } from "#etcd-api/proto/gen/rpc_pb.ts";
@@ -18,9 +20,7 @@ import { type RelayRoute, relayMessages } from "../member/relay-messages.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import { type Contact, toContact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import { formatMemberLabel, hasMoved, listMemberPeerUrls } from "../rules/members.ts";
 import { decideMove, findDisplacedPeers, isParked } from "../rules/membership/decide-move.ts";
-import { JOIN_RECORD_KEY } from "../rules/membership/join-record.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { withConnection, withScope } from "../system/abort.ts";

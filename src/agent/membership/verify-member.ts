@@ -4,6 +4,12 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import {
+  fingerprintMembers,
+  formatMemberLabel,
+  listMemberPeerUrls,
+  listVoters,
+} from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -12,7 +18,6 @@ import { parseDialTarget } from "#net/client/dial-target.ts";
 import { type ClusterAccess, classifyClientFailure, openMember } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
 import { isLocalUrl } from "../rules/contact.ts";
-import { formatMemberLabel, listMemberPeerUrls, listVoters } from "../rules/members.ts";
 import { type AccessFailure, explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
 
 /** The maximum number of URLs to contact from one list. */
@@ -198,19 +203,7 @@ export function isSameMemberList(
   view: readonly ReportedMember[] | AccessFailure | undefined,
   members: readonly ReportedMember[],
 ): boolean {
-  return view !== undefined && !("cause" in view) && toFingerprint(view) === toFingerprint(members);
-}
-
-function toFingerprint(members: readonly ReportedMember[]): string {
-  const each = members.map(({ id, peerUrls, clientUrls }) => [
-    id,
-    peerUrls.toSorted(),
-    clientUrls.toSorted(),
-  ]);
-  return each
-    .map((fields) => JSON.stringify(fields))
-    .toSorted()
-    .join();
+  return view !== undefined && !("cause" in view) && fingerprintMembers(view) === fingerprintMembers(members);
 }
 
 function fail(reason: string, advice?: string): never {

@@ -8,7 +8,7 @@ import { findMachines } from "../api/find-machines.ts";
 import type { AgentNetwork } from "../machine.ts";
 import type { AgentApi } from "../rules/agent-api.ts";
 import { abortAttempt, commitAttempt, recordAttempt } from "../rules/agent-state.ts";
-import { holdBackup } from "../rules/backups/retention.ts";
+import { holdBackup } from "../rules/backups/held-backups.ts";
 import { listAgentAddresses, toContact } from "../rules/contact.ts";
 import { GENERATION_REVISIONS } from "../rules/lineage.ts";
 import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";

@@ -3,9 +3,11 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { BackupStoreAccess } from "#backup/backup-store.ts";
+import { withDiskErrors } from "#etcd-core/data-dir/disk-errors.ts";
+import { statData } from "#etcd-core/data-dir/member-files.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import type { BackupStoreAccess } from "../backup/backup-store.ts";
 import {
   estimateFetchMemoryMib,
   estimateMemoryMib,
@@ -14,8 +16,6 @@ import {
   runJob,
 } from "../backup/jobs/run-job.ts";
 import type { Previews } from "../machine.ts";
-import { withDiskErrors } from "../member/data/data-location.ts";
-import { statData } from "../member/data/member-files.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import type {
   KeySummary,

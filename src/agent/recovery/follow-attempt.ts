@@ -4,13 +4,13 @@
  */
 
 import { formatQuotaShare, getQuotaShare } from "#discovery-api/health/check-space.ts";
+import { sharesUrl } from "#discovery-api/signed/members.ts";
 import { EnvironmentError, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { AgentNetwork, Clock } from "../machine.ts";
 import { isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";
-import { sharesUrl } from "../rules/members.ts";
 import type { Attempt, AttemptStep } from "../rules/recovery/attempt.ts";
 import { joinNames } from "./format-plan.ts";
 

@@ -1,7 +1,9 @@
 /** Formats the plan that the operator reads before an irreversible step: a short table, and a few sentences. Pure. */
 
+import { compareNames } from "#discovery-api/signed/members.ts";
 import type { Report } from "#discovery-api/signed/messages.ts";
 import { SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
+import { formatTime } from "#lib/format-time.ts";
 import { plural } from "#lib/plural.ts";
 import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
@@ -22,14 +24,12 @@ import { listAgentAddresses } from "../rules/contact.ts";
 import { isReplaced } from "../rules/lineage.ts";
 import { type DataStatus, isServing, type ListedBackup } from "../rules/machine-status.ts";
 import { type AnsweringMachine, describeSilence, type MachineSurvey } from "../rules/machine-survey.ts";
-import { compareNames } from "../rules/members.ts";
 import { chooseCarryover, keepsUsers } from "../rules/recovery/carryover.ts";
 import { nameSource } from "../rules/recovery/choose-source.ts";
 import type { FullPlan } from "../rules/recovery/confirm-plan.ts";
 import type { RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
 import {
   type Carryover,
-  formatTime,
   getTarget,
   LEASES_FLAG,
   type RecoveryRequest,

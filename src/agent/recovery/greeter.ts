@@ -3,12 +3,12 @@
  * ports, end a freeze, and fence the members of a replaced cluster (step 8 of a recovery).
  */
 
+import { hasMoved, listVoters } from "#discovery-api/signed/members.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { applyGreeting, type Greeting, type GreetingChannel } from "../rules/agent-state.ts";
 import { type Contact, listAgentAddresses, toContact } from "../rules/contact.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
-import { hasMoved, listVoters } from "../rules/members.ts";
 import type { LocalState } from "../state/local-state.ts";
 
 /**

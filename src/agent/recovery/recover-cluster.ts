@@ -3,6 +3,7 @@
  * machines, shows the plan, hands it to the chosen machine, and watches. It stores nothing. The simulator runs it too.
  */
 
+import { listVoters } from "#discovery-api/signed/members.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
@@ -16,7 +17,6 @@ import type { LeaseSummary } from "../rules/backups/restored-keys.ts";
 import { ELECTION_MS, isAtNewAddress } from "../rules/choose-announcement.ts";
 import { hasLeader } from "../rules/machine-status.ts";
 import type { AnsweringMachine, MachineSurvey, SilentMember } from "../rules/machine-survey.ts";
-import { listVoters } from "../rules/members.ts";
 import type { Attempt } from "../rules/recovery/attempt.ts";
 import { chooseCarryover, findCarryoverProblem } from "../rules/recovery/carryover.ts";
 import { createOrder, type FullPlan } from "../rules/recovery/confirm-plan.ts";

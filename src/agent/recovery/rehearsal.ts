@@ -3,13 +3,13 @@
  * plan checks everything else, because that depends on the chosen machine (`rules/recovery/check-joins.ts`).
  */
 
+import { sharesUrl } from "#discovery-api/signed/members.ts";
 import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
 import { checkReachable } from "../membership/call-back.ts";
 import { checkNoProxy, tryProgram } from "../membership/newcomer-checks.ts";
 import type { InspectionQuery } from "../rules/agent-api.ts";
 import type { Contact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import { sharesUrl } from "../rules/members.ts";
 import type { LocalState } from "../state/local-state.ts";
 
 export class Rehearsal {

@@ -1,10 +1,11 @@
 /** The state that an agent keeps on its disk, and every rule that changes it. Each change is one atomic write. Pure. */
 
+import { hasMoved } from "#discovery-api/signed/members.ts";
+import { comparePositions } from "#etcd-api/peers/log-position.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
 import type { Contact } from "./contact.ts";
 import {
-  comparePositions,
   findReplaced,
   hasLostWrites,
   isReplaced,
@@ -13,7 +14,6 @@ import {
   toGeneration,
 } from "./lineage.ts";
 import type { ClusterMembers, DataStatus, LastWrite, StoredData } from "./machine-status.ts";
-import { hasMoved } from "./members.ts";
 import { type AbortedAttempt, type Attempt, isHigher, type OpenAttempt } from "./recovery/attempt.ts";
 import type { ReportHint } from "./recovery/recovery-request.ts";
 

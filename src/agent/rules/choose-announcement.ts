@@ -1,12 +1,12 @@
 /** Decides what a machine says about itself at the discovery service. Pure. */
 
+import { hasMoved } from "#discovery-api/signed/members.ts";
 import type { Announcement } from "#discovery-api/signed/messages.ts";
 import { FAILURE_PREFIX } from "#discovery-api/signed/reported-health.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { isReplaced } from "./lineage.ts";
 import { hasLeader, type MachineStatus } from "./machine-status.ts";
 import { listData } from "./machine-survey.ts";
-import { hasMoved } from "./members.ts";
 
 /** An election or a normal start takes less time than this. */
 export const ELECTION_MS = 5000;

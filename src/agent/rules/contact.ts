@@ -1,4 +1,5 @@
 /** Where a machine's agent can be reached, and which URLs other machines can use. Pure. */
+import { isSecure } from "#etcd-api/peers/member.ts";
 import { findHttpHost, isLoopbackHost } from "#lib/local-host.ts";
 
 export const DEFAULT_AGENT_PORT = 2384;
@@ -29,10 +30,6 @@ export function toContact({ name, peerUrls, agentPort }: Contact): Contact {
 
 export function isLocalUrl(url: string): boolean {
   return /^unixs?:/.test(url) || isLoopbackHost(findHttpHost(url));
-}
-
-export function isSecure(url: string): boolean {
-  return /^(?:https|unixs):/.test(url);
 }
 
 export function isPlainUrl(url: string): boolean {

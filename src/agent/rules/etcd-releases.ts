@@ -4,10 +4,10 @@
  */
 
 import type { Protection } from "#discovery-api/signed/protection.ts";
+import { type ProgramVersion, parseMinor, SAFE_PATCH_OF_35 } from "#etcd-core/cluster/check-version.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { getEtcdVersion } from "./health/compare-settings.ts";
 import type { MachineStatus } from "./machine-status.ts";
-import { type ProgramVersion, parseMinor, SAFE_PATCH_OF_35 } from "./membership/check-version.ts";
 
 /** The first patch release of each minor version that has a fix. Later minor versions have it, and earlier ones lack it. */
 type Fix = Readonly<Record<number, number>>;

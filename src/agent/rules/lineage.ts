@@ -2,7 +2,9 @@
  * Which cluster and which log are the newer ones. A recovered cluster records the clusters that it has replaced, and
  * agents use that record to fence their members. Pure.
  */
+
 import { REPLACED_MAX, type Report, type ReportedMember } from "#discovery-api/signed/messages.ts";
+import { comparePositions, type LogPosition } from "#etcd-api/peers/log-position.ts";
 import type { Contact } from "./contact.ts";
 
 /** Generation N starts at N times this revision, which is above every revision that a client has seen before. */
@@ -67,18 +69,6 @@ export function hasLostWrites(lineage: Lineage | undefined, { clusterId, content
 /** Returns the generation to which a revision belongs. */
 export function toGeneration(revision: number): number {
   return Math.max(1, Math.floor(revision / GENERATION_REVISIONS));
-}
-
-export interface LogPosition {
-  readonly term: number;
-  readonly index: number;
-}
-
-export const EMPTY_LOG: LogPosition = { term: 0, index: 0 };
-
-/** Positive if a log that ends at `a` is more up to date than one that ends at `b` (Raft paper §5.4.1). */
-export function comparePositions(a: LogPosition, b: LogPosition): number {
-  return a.term - b.term || a.index - b.index;
 }
 
 /**

@@ -8,13 +8,14 @@ import {
   type ReportedMember,
 } from "#discovery-api/signed/messages.ts";
 import type { Protection } from "#discovery-api/signed/protection.ts";
+import type { LogPosition } from "#etcd-api/peers/log-position.ts";
+import type { DataFormat, ProgramVersion } from "#etcd-core/cluster/check-version.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
 import type { PieceStatus, Reach } from "./backups/pieces.ts";
 import type { Contact } from "./contact.ts";
-import type { Lineage, LogPosition } from "./lineage.ts";
-import type { DataFormat, ProgramVersion } from "./membership/check-version.ts";
+import type { Lineage } from "./lineage.ts";
 import type { AbortedAttempt, AttemptStep, OpenAttempt } from "./recovery/attempt.ts";
 
 /** IDs are lower-case hex, and times are milliseconds since 1970 by that machine's clock. */

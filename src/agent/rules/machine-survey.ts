@@ -1,9 +1,9 @@
 /** The answers of all machines at one moment, from which `quorate status` and a recovery draw their conclusions. Pure. */
 
+import { sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { listAgentAddresses } from "./contact.ts";
 import type { ClusterMembers, DataStatus, MachineStatus } from "./machine-status.ts";
-import { sharesUrl } from "./members.ts";
 
 export interface MachineSurvey {
   /** Each machine that has answered appears once. They are sorted by name. */

@@ -6,6 +6,7 @@
 import { DISK_FULL } from "#discovery-api/health/check-availability.ts";
 import { RESTART_MACHINE } from "#discovery-api/health/finding.ts";
 import { CRASHES } from "#discovery-api/health/thresholds.ts";
+import { PATCH_FIRST } from "#etcd-core/cluster/check-version.ts";
 import type { Problem } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
@@ -13,7 +14,6 @@ import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { MemberCrashes, MemberExit, MemberFailure } from "./machine-status.ts";
-import { PATCH_FIRST } from "./membership/check-version.ts";
 
 /** The first restart comes at once. The limit is low, because a repaired cluster stays down for the rest of the pause. */
 const BACKOFF = { minMs: 1000, maxMs: 15_000 };

@@ -4,6 +4,7 @@
  */
 
 import { formatQuotaShare, getQuotaShare } from "#discovery-api/health/check-space.ts";
+import { listVoters, sharesUrl } from "#discovery-api/signed/members.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { isMajority } from "#lib/quorum.ts";
@@ -25,7 +26,6 @@ import {
   toMemberEvidence,
 } from "./machine-status.ts";
 import type { AnsweringMachine } from "./machine-survey.ts";
-import { listVoters, sharesUrl } from "./members.ts";
 
 export interface RestartRequest {
   /** The name or the member ID of the only machine to restart. */

@@ -6,6 +6,7 @@
 import * as v from "valibot";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { PROTECTION_LEVELS, type Protection } from "#discovery-api/signed/protection.ts";
+import type { LogPosition } from "#etcd-api/peers/log-position.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import { defineInteger, defineObject, type Schema } from "#lib/schema.ts";
@@ -34,7 +35,7 @@ import {
   type PreviewOrder,
 } from "./backups/restored-keys.ts";
 import type { Contact } from "./contact.ts";
-import type { Lineage, LogPosition, ReplacedCluster } from "./lineage.ts";
+import type { Lineage, ReplacedCluster } from "./lineage.ts";
 import type {
   BackupListing,
   ClusterMembers,

@@ -4,15 +4,15 @@
  */
 
 import { getQuotaShare, hasQuotaRoom } from "#discovery-api/health/check-space.ts";
+import type { JoinRecord } from "#discovery-api/health/join-record.ts";
 import { QUOTA_SHARES } from "#discovery-api/health/thresholds.ts";
+import { formatMemberLabel } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { isKeepingUp, isServing, type MachineStatus, type MemberStatus } from "./machine-status.ts";
-import { formatMemberLabel } from "./members.ts";
 import { findJoiningLearner } from "./membership/decide-join.ts";
-import type { JoinRecord } from "./membership/join-record.ts";
 
 /** Another member of the cluster, as it is right now. */
 export interface OtherMember {

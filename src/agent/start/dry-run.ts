@@ -5,6 +5,8 @@
 
 import { setMaxListeners } from "node:events";
 import type { Logger } from "pino";
+import { formatMemberLabel, sharesUrl } from "#discovery-api/signed/members.ts";
+import { checkVersion } from "#etcd-core/cluster/check-version.ts";
 import { must } from "#lib/assert.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
@@ -15,8 +17,6 @@ import { AS_PROXY, listTargetMembers, openTarget, toNewcomer } from "../membersh
 import { checkStartWithData, NewcomerChecks } from "../membership/newcomer-checks.ts";
 import { openFounding } from "../membership/open-founding.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
-import { formatMemberLabel, sharesUrl } from "../rules/members.ts";
-import { checkVersion } from "../rules/membership/check-version.ts";
 import { decideJoin, describeLiveness, type JoinDecision } from "../rules/membership/decide-join.ts";
 import { hasUnheardMember } from "../rules/membership/liveness.ts";
 import { chooseNextStep, type JoinTarget, type PeersVerdict } from "../rules/next-step.ts";

@@ -1,5 +1,7 @@
 /** The state that the supervisor shares with the background tasks that run alongside its member. */
 
+import type { PruneOrder } from "#backup/retention.ts";
+import { sharesUrl } from "#discovery-api/signed/members.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import type { AskAgent, Machine } from "../machine.ts";
 import type { BackupSettings } from "../member/settings/agent-settings.ts";
@@ -7,11 +9,9 @@ import type { PieceQuery } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import type { BackupTurn } from "../rules/backups/backup-schedule.ts";
 import type { ChainProgress, ChainStart } from "../rules/backups/pieces.ts";
-import type { PruneOrder } from "../rules/backups/retention.ts";
 import { type Contact, toContact } from "../rules/contact.ts";
 import type { Lineage } from "../rules/lineage.ts";
 import type { ListedBackup, MachineFault, MachineStatus, MemberIds } from "../rules/machine-status.ts";
-import { sharesUrl } from "../rules/members.ts";
 import type { TokenReader } from "../token/token-reader.ts";
 
 /** A connection to this machine's member. */

@@ -1,5 +1,6 @@
 /** Everything that an agent knows about its own machine, and the status that it gives to others. */
 
+import { sharesUrl } from "#discovery-api/signed/members.ts";
 import {
   formatProblem,
   hasCode,
@@ -39,7 +40,6 @@ import {
   type StoredData,
 } from "../rules/machine-status.ts";
 import { MemberFailures } from "../rules/member-failures.ts";
-import { sharesUrl } from "../rules/members.ts";
 import type { BackupOrigin } from "../rules/recovery/recovery-request.ts";
 import type { TokenReader } from "../token/token-reader.ts";
 import { AddressBook, type AgentContext, StateStore } from "./agent-context.ts";

@@ -13,10 +13,15 @@ import {
 import { access, mkdir, mkdtemp, rename, rm, rmdir, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import type { Logger } from "pino";
+import { BackupError } from "#backup/backup-error.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
+import type { BackupStoreAccess } from "#backup/backup-store.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { checkDataOwner } from "#etcd-core/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd-core/data-dir/data-dir.ts";
-import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { type DataLocation, getAgentFolder, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { explainDiskError, withDiskErrors } from "#etcd-core/data-dir/disk-errors.ts";
+import { statData } from "#etcd-core/data-dir/member-files.ts";
 import { openNonceMark } from "#etcd-core/data-dir/registration-mark.ts";
 import {
   EnvironmentError,
@@ -33,8 +38,6 @@ import { measureDisk } from "#lib/files/measure-disk.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { BlindSpot } from "#lib/log/blind-spot.ts";
-import { deriveBackupKeys } from "../backup/backup-format.ts";
-import type { BackupStoreAccess } from "../backup/backup-store.ts";
 import {
   estimateFetchMemoryMib,
   estimateMemoryMib,
@@ -44,23 +47,12 @@ import {
   runJob,
 } from "../backup/jobs/run-job.ts";
 import type { BuildOptions, Disk } from "../machine.ts";
-import {
-  type DataLocation,
-  explainDiskError,
-  findExistingFolder,
-  getAgentFolder,
-  listAside,
-  locateAside,
-  locateStaged,
-  withDiskErrors,
-} from "../member/data/data-location.ts";
-import { statData } from "../member/data/member-files.ts";
+import { findExistingFolder, listAside, locateAside, locateStaged } from "../member/data/data-location.ts";
 import { clearData, moveDurably } from "../member/data/move-data-aside.ts";
 import { hasUnusedLog, readData, readIdentity } from "../member/data/read-data.ts";
 import { readStateFile, writeStateFile } from "../member/data/state-file.ts";
 import type { PieceQuery } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
-import { BackupError } from "../rules/backups/backup-status.ts";
 import { type ListedBackup, type StoredData, UNKNOWN_FREE_BYTES } from "../rules/machine-status.ts";
 import type { AppliedPieces, BackupOrigin } from "../rules/recovery/recovery-request.ts";
 import { raceWithAbort } from "./abort.ts";

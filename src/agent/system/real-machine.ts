@@ -13,7 +13,7 @@ import {
   type Side,
 } from "#discovery-api/signed/protection.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
-import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { getAgentFolder, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { VERSION } from "#lib/version.ts";
 import { probeConnection } from "#net/client/probe-connection.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
@@ -22,7 +22,6 @@ import { isUnknownAuthority } from "#net/pki/tls-error.ts";
 import { AgentPort } from "../api/agent-port.ts";
 import type { AskAgent, Machine, MemberNetwork, MemberProgram } from "../machine.ts";
 import { type ClusterAccess, openClusterAccess } from "../member/cluster-access.ts";
-import { getAgentFolder } from "../member/data/data-location.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import { readProtection } from "../member/settings/rate-protection.ts";

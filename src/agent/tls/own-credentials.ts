@@ -1,11 +1,11 @@
 /** Finds the agent's credentials for the member API among an operator's own certificates, in etcd's settings. */
 import type { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
+import type { MemberCredentials } from "#etcd-api/client/member-credentials.ts";
 import type { TlsFlags } from "#etcd-core/config/node-config.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { isSignedBy, type KeyPairFiles, parsePemCertificates } from "#net/pki/key-pair.ts";
 import { readCertificateFile } from "#net/pki/reloading.ts";
-import type { MemberCredentials } from "../member/cluster-access.ts";
 import type { MemberSettings } from "../member/settings/agent-settings.ts";
 import type { JoinCommand } from "../member/settings/read-join-command.ts";
 

@@ -1,12 +1,12 @@
 /** Keeps this machine's announcement at the discovery service up to date. */
 
+import { sharesUrl } from "#discovery-api/signed/members.ts";
 import { ANNOUNCEMENT_TTL_MS } from "#discovery-api/signed/messages.ts";
 import { toReportedText } from "#discovery-api/signed/parse-message.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import type { Clock } from "../machine.ts";
 import type { AnnouncementContent } from "../rules/choose-announcement.ts";
 import { type Contact, toContact } from "../rules/contact.ts";
-import { sharesUrl } from "../rules/members.ts";
 import type { TokenReader } from "./token-reader.ts";
 
 /** Renews early enough that one renewal can fail without the announcement expiring. */

@@ -1,9 +1,9 @@
 /** Moves the leadership away from this machine's member if it is stuck, as rules/health/hand-over.ts decides. */
 
+import { formatMemberLabel, listVoters } from "#discovery-api/signed/members.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { skipSilentAgents } from "../rules/agent-api.ts";
 import { HandOverRule, mayBeStuckLeader } from "../rules/health/hand-over.ts";
-import { formatMemberLabel, listVoters } from "../rules/members.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 
 /** The pause between two rounds: normally, and while the member leads without serving. */

@@ -1,12 +1,12 @@
 /** An agent's part in `quorate restart`: it waits for its turn, and then has the supervisor stop the member. */
 
+import { listMemberPeerUrls } from "#discovery-api/signed/members.ts";
+import { checkVersion } from "#etcd-core/cluster/check-version.ts";
 import { EnvironmentError, hasCode, isExpectedError, RefusedError } from "#lib/errors.ts";
 import type { MemberProcess, OpenCluster } from "../machine.ts";
 import type { RestartOrder, RestartResult } from "../rules/agent-api.ts";
 import { checkUpgrade } from "../rules/etcd-releases.ts";
 import { isLearnerMachine, type MachineStatus, toMemberEvidence } from "../rules/machine-status.ts";
-import { listMemberPeerUrls } from "../rules/members.ts";
-import { checkVersion } from "../rules/membership/check-version.ts";
 import type { JoinLock } from "../rules/membership/survey.ts";
 import { assessRestart, needsTurn } from "../rules/restart.ts";
 import type { LocalState } from "../state/local-state.ts";

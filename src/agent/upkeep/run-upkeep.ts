@@ -5,6 +5,7 @@
 
 import type { Logger } from "pino";
 import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
+import { hasMoved } from "#discovery-api/signed/members.ts";
 import { abbreviateToken, type ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import {
@@ -23,7 +24,6 @@ import { createLearnerProbe } from "../membership/call-back.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
 import { HealthWatch } from "../rules/health/health-watch.ts";
 import { hasLeader, type MemberIds, type MemberStatus } from "../rules/machine-status.ts";
-import { hasMoved } from "../rules/members.ts";
 import { isMovedLearner } from "../rules/membership/decide-restart.ts";
 import { needsQuotaBack } from "../rules/membership/watch-learner.ts";
 import { createWaitLog } from "../rules/wait-log.ts";

@@ -11,6 +11,7 @@ import {
   hasQuotaRoom,
 } from "#discovery-api/health/check-space.ts";
 import { QUOTA_SHARES } from "#discovery-api/health/thresholds.ts";
+import { formatMemberLabel, sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedAlarm } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
@@ -22,7 +23,6 @@ import {
   type MachineStatus,
   type MemberStatus,
 } from "../rules/machine-status.ts";
-import { formatMemberLabel, sharesUrl } from "../rules/members.ts";
 import { findJoiningLearner } from "../rules/membership/decide-join.ts";
 import { isReachable } from "../rules/membership/liveness.ts";
 import type { Survey } from "../rules/membership/survey.ts";

@@ -3,9 +3,6 @@
 import { rmSync } from "node:fs";
 import { findMachines, type MachineHints, readHints } from "#agent/api/find-machines.ts";
 import { backUpNow } from "#agent/backup/back-up-now.ts";
-import { adviseOnLocation, sourceFlag } from "#agent/backup/backup-flags.ts";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
 import { fetchBackup, listBackups } from "#agent/backup/jobs/backup-jobs.ts";
 import {
   checkShortfall,
@@ -22,7 +19,10 @@ import { collectBackups } from "#agent/rules/backups/summarize-backups.ts";
 import { listAgentAddresses } from "#agent/rules/contact.ts";
 import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { formatTarget, formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { formatTarget, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { adviseOnLocation, sourceFlag } from "#backup/backup-flags.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
+import type { BackupStoreAccess } from "#backup/backup-store.ts";
 import {
   findJoinUrl,
   findPreviousJoinUrl,
@@ -32,6 +32,7 @@ import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { getErrorMessage, hasCode, RefusedError, UsageError } from "#lib/errors.ts";
 import { toTemporaryPath } from "#lib/files/write-file.ts";
 import { text, withoutVariable } from "#lib/flags/flags.ts";
+import { formatTime } from "#lib/format-time.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";

@@ -1,11 +1,11 @@
 /** `quorate credentials`: gives an application its own certificate, so that it never needs the join URL. */
 
 import { type LocatedCluster, listClientUrls, locateCluster } from "#agent/api/locate-cluster.ts";
-import { isSecure } from "#agent/rules/contact.ts";
-import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { type IssuedCredentials, issueCredentials, writeCredentials } from "#agent/tls/write-credentials.ts";
+import { isSecure } from "#etcd-api/peers/member.ts";
 import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, choice, duration, text, withoutVariable } from "#lib/flags/flags.ts";
+import { formatTime } from "#lib/format-time.ts";
 import { defineCommand, printNote, syncOutput } from "../support/command.ts";
 import { formatEnvironment } from "../support/environment-format.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";

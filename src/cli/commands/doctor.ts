@@ -17,8 +17,9 @@ import {
   type JoinUrlFlags,
 } from "#discovery-api/client/signed/find-join-url.ts";
 import { isJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { MEMBER_TLS_FLAGS } from "#etcd-api/client/member-tls-flags.ts";
 import { UsageError } from "#lib/errors.ts";
-import { boolean, duration, text } from "#lib/flags/flags.ts";
+import { boolean, duration } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
@@ -40,9 +41,7 @@ const FLAGS = {
   ...NAME_SERVER_FLAGS,
   "TLS for the discovery service": DISCOVERY_TLS_FLAGS,
   "TLS for the members' client ports": {
-    cacert: text("CA bundle to verify the members with (PEM)", "", "FILE"),
-    cert: text("client certificate (PEM)", "", "FILE"),
-    key: text("private key for --cert (PEM)", "", "FILE"),
+    ...MEMBER_TLS_FLAGS,
     "insecure-discovery": boolean("follow a domain's SRV records for plain HTTP even if a TLS flag is set"),
   },
   "TLS for peers and agents": PEER_TLS_FLAGS,

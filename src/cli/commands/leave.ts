@@ -4,7 +4,7 @@ import { locateCluster } from "#agent/api/locate-cluster.ts";
 import { readStateFile } from "#agent/member/data/state-file.ts";
 import { leaveCluster } from "#agent/membership/remove-members.ts";
 import type { RememberedMember } from "#agent/rules/agent-state.ts";
-import { formatMemberLabel } from "#agent/rules/members.ts";
+import { formatMemberLabel } from "#discovery-api/signed/members.ts";
 import { isExpectedError, UsageError } from "#lib/errors.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";

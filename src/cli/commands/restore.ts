@@ -1,8 +1,8 @@
 /** `quorate restore`: brings back one prefix, takes a cluster back to a backup, or fills it from another cluster's. */
 import { isAbsolute } from "node:path";
-import { isRemote, locationFlag } from "#agent/backup/backup-flags.ts";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
+import { isRemote, locationFlag } from "#backup/backup-flags.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
 import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";

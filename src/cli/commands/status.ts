@@ -2,17 +2,17 @@
 
 import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
-import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { chooseClusterState, listMachines, type MachineRow } from "#cli/doctor/summarize-cluster.ts";
 import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { findJoinUrl } from "#discovery-api/client/signed/find-join-url.ts";
 import { isJoinUrl, isSigned, toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import { formatCountdown } from "#discovery-api/health/check-availability.ts";
 import { describeRoles } from "#discovery-api/messages/describe-roles.ts";
-import { UsageError } from "#lib/errors.ts";
-import { boolean, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
+import { getMemberTlsFiles, MEMBER_TLS_FLAGS } from "#etcd-api/client/member-tls-flags.ts";
+import { boolean, type FlagValues, type MergedGroups } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { checkNoArguments } from "#lib/flags/parse.ts";
+import { formatTime } from "#lib/format-time.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
@@ -28,11 +28,7 @@ import { surveyAgents } from "../support/survey-agents.ts";
 
 const FLAGS = {
   ...AGENT_FLAGS,
-  "TLS for the members' client ports, with a discovery URL": {
-    cacert: text("CA bundle to verify the members with (PEM)", "", "FILE"),
-    cert: text("client certificate (PEM)", "", "FILE"),
-    key: text("private key for --cert (PEM)", "", "FILE"),
-  },
+  "TLS for the members' client ports, with a discovery URL": MEMBER_TLS_FLAGS,
   ...NAME_SERVER_FLAGS,
   Output: { json: boolean("print the status as JSON") },
 };
@@ -140,13 +136,11 @@ async function showLocalCluster({ path, socket }: ClusterFolder, isJson: boolean
 
 /** Prints what doctor finds out about a token that is not signed. Returns the exit code. */
 async function showToken(url: string, values: FlagValues<MergedGroups<typeof FLAGS>>): Promise<number> {
-  if ((values.cert === "") !== (values.key === ""))
-    throw new UsageError("--cert and --key must be set together");
   const subject = { tokenUrls: [url], domains: [], endpoints: [], dataDirs: [], nodes: [], services: [] };
   // Only this case needs doctor, which brings the DNS library and much of the agent.
   const { diagnose } = await import("#cli/doctor/diagnose.ts");
   const sections = await diagnose(subject, {
-    tls: { caFile: values.cacert, certFile: values.cert, keyFile: values.key },
+    tls: getMemberTlsFiles(values),
     peerTls: { caFile: values.peerCacert, certFile: values.peerCert, keyFile: values.peerKey },
     serviceTls: getDiscoveryTlsFiles(values),
     nameServers: values.nameServer,

@@ -2,6 +2,7 @@
 
 import { DISCOVERY_TLS_FLAGS } from "#discovery-api/client/discovery-tls-flags.ts";
 import { joinUrlFlag, rejectEmpty, SECRET_FLAGS } from "#discovery-api/signed/secret-flags.ts";
+import { MEMBER_TLS_FLAGS } from "#etcd-api/client/member-tls-flags.ts";
 import {
   boolean,
   choice,
@@ -60,12 +61,9 @@ export const GLOBAL_FLAGS = {
   "dial-timeout": withAlias("timeout", goDuration("timeout for logging in", "2s")),
   "keepalive-time": goDuration("how often to ping an idle connection", "2s"),
   "keepalive-timeout": goDuration("how long to wait for a ping response before disconnecting", "6s"),
-  cacert: withFormerName(
-    "ca-file",
-    text("CA bundle to verify the members with, instead of the system's (PEM)", "", "FILE"),
-  ),
-  cert: withFormerName("cert-file", text("client certificate (PEM)", "", "FILE")),
-  key: withFormerName("key-file", text("private key for --cert (PEM)", "", "FILE")),
+  cacert: withFormerName("ca-file", MEMBER_TLS_FLAGS.cacert),
+  cert: withFormerName("cert-file", MEMBER_TLS_FLAGS.cert),
+  key: withFormerName("key-file", MEMBER_TLS_FLAGS.key),
   "insecure-transport": boolean("allow plaintext to endpoints without a scheme", true),
   "insecure-skip-tls-verify": boolean("do not verify the members' certificates (for testing only)"),
   user: withAlias("u", withFormerName("username", USER)),

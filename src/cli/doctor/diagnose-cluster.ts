@@ -1,10 +1,10 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
 import type { AgentAccess } from "#agent/api/operator-access.ts";
-import { isSameMemberList } from "#agent/membership/verify-member.ts";
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
 import { parseClusterId } from "#discovery-api/client/token-peers.ts";
+import { fingerprintMembers } from "#discovery-api/signed/members.ts";
 import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
@@ -315,8 +315,9 @@ function findLikeliestCluster(peers: readonly PeerFacts[], tokenId: bigint | und
   const all = peers.flatMap(({ answer }) => answer ?? []);
   const own = all.filter(({ clusterId }) => clusterId === tokenId);
   const answers = own.length > 0 ? own : all;
-  const countVotes = ({ members }: Cluster): number =>
-    answers.filter((each) => isSameMemberList(each.members.map(withHexId), members.map(withHexId))).length;
+  const toVote = ({ members }: Cluster): string => fingerprintMembers(members.map(withHexId));
+  const countVotes = (cluster: Cluster): number =>
+    answers.filter((each) => toVote(each) === toVote(cluster)).length;
   return answers.toSorted((a, b) => countVotes(b) - countVotes(a))[0];
 }
 

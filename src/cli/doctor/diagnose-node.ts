@@ -5,7 +5,6 @@
 
 import { existsSync } from "node:fs";
 import { getSocketPath } from "#agent/api/port-record.ts";
-import { describeData } from "#agent/member/data/read-data.ts";
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import { extractToken } from "#discovery-api/client/http/token-url.ts";
 import { SEE_START_OVER } from "#discovery-api/client/registration/rules.ts";
@@ -13,7 +12,11 @@ import { SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
 import { looksLikeJoinUrl } from "#etcd-core/config/agent-only.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { withDiskErrors } from "#etcd-core/data-dir/disk-errors.ts";
+import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
+import { openMemberFiles } from "#etcd-core/data-dir/member-files.ts";
 import { openNonceMark } from "#etcd-core/data-dir/registration-mark.ts";
+import { replayMembers } from "#etcd-core/data-dir/replay-members.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { getRegistrationMark } from "#node/bootstrap/bootstrap.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
@@ -179,7 +182,10 @@ function diagnoseDisk(
 
 function diagnoseVersion(config: NodeConfig, launch: InspectedLaunch): readonly Finding[] {
   try {
-    return assessStoredVersion(findRelease(launch), describeData(config)?.format);
+    const stored = withDiskErrors("read the member's data", () =>
+      hasMemberData(config) ? replayMembers(openMemberFiles(getDataPaths(config))) : undefined,
+    );
+    return assessStoredVersion(findRelease(launch), stored?.format);
   } catch (failure) {
     // Other findings explain data that cannot be read.
     if (isExpectedError(failure)) return [];

@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { getAgentLockPath } from "#agent/member/data/data-location.ts";
+import { getAgentLockPath } from "#etcd-core/data-dir/data-paths.ts";
 import type { ListenAddress } from "#net/server/listen.ts";
 
 export interface Process {

@@ -3,11 +3,11 @@
 import type { LocalAgent } from "#agent/api/local-agent.ts";
 import { listClientUrls } from "#agent/api/locate-cluster.ts";
 import { explainCertificates, openMemberAccess } from "#agent/api/operator-access.ts";
-import { type MemberCredentials, openOperatorAccess } from "#agent/member/cluster-access.ts";
 import { LeaderCluster, type Removal } from "#agent/membership/remove-members.ts";
-import { isSecure } from "#agent/rules/contact.ts";
 import { createAbortableClock } from "#agent/system/abort.ts";
 import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import { type MemberCredentials, openOperatorAccess } from "#etcd-api/client/member-credentials.ts";
+import { isSecure } from "#etcd-api/peers/member.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { printNote } from "./command.ts";
 

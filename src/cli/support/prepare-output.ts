@@ -1,7 +1,7 @@
 /** Checks the file into which a command is going to write a backup. */
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { explainLookalike, isRemote } from "#agent/backup/backup-flags.ts";
+import { explainLookalike, isRemote } from "#backup/backup-flags.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { parseTemporaryName } from "#lib/files/write-file.ts";
 

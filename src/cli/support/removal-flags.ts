@@ -1,7 +1,7 @@
 /** The flags and the time limit that `quorate leave` and `quorate resize` share. */
 
-import { ACCESS_FLAGS } from "#agent/member/cluster-access.ts";
 import { DISCOVERY_TLS_FLAGS } from "#discovery-api/client/discovery-tls-flags.ts";
+import { ACCESS_FLAGS } from "#etcd-api/client/member-credentials.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { duration, formatDuration, withoutVariable } from "#lib/flags/flags.ts";
 

@@ -15,3 +15,8 @@ export interface Attributes {
   readonly name: string;
   readonly clientUrls: readonly string[];
 }
+
+/** Whether a peer URL or a client URL uses TLS. */
+export function isSecure(url: string): boolean {
+  return /^(?:https|unixs):/.test(url);
+}

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openDestination } from "#agent/backup/backup-store.ts";
+import { openDestination } from "#backup/backup-store.ts";
 import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
@@ -16,7 +16,7 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { type S3Server, seaweedfs, startS3 } from "#test/support/lab/s3.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { checkDestination } from "#test/unit/agent/backup/destination-contract.ts";
+import { checkDestination } from "#test/unit/backup/destination-contract.ts";
 
 const SAVED = /saved a backup/;
 

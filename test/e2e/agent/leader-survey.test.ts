@@ -1,7 +1,8 @@
 /** How `quorate leave` checks the health of a learner, which rejects the check that is used for voters. */
 import { expect, test } from "vitest";
-import { openOperatorAccess, readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
+import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { LeaderCluster } from "#agent/membership/remove-members.ts";
+import { openOperatorAccess } from "#etcd-api/client/member-credentials.ts";
 import { getMembers } from "#etcd-api/peers/peer-requests.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { etcdctl, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";

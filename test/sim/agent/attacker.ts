@@ -6,9 +6,10 @@
 import type { ClusterLocation, OpenCluster } from "#agent/machine.ts";
 import type { AgentApi } from "#agent/rules/agent-api.ts";
 import type { Greeting } from "#agent/rules/agent-state.ts";
-import { EMPTY_LOG, type Lineage } from "#agent/rules/lineage.ts";
+import type { Lineage } from "#agent/rules/lineage.ts";
 import type { ClusterMembers, DataStatus, MachineStatus } from "#agent/rules/machine-status.ts";
 import type { Attempt, OpenAttempt } from "#agent/rules/recovery/attempt.ts";
+import { EMPTY_LOG } from "#etcd-api/peers/log-position.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Data } from "./etcd/cluster.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";

@@ -1,13 +1,13 @@
 /** The backups in a shared bucket or beside each machine, and the real schedule, chains and retention that keep them. */
 
-import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { listBackups, pruneBackups } from "#agent/backup/jobs/backup-jobs.ts";
 import { MachineBackups } from "#agent/backup/machine-backups.ts";
-import { type BackupInfo, compareNewestFirst } from "#agent/rules/backups/backup-info.ts";
-import { BackupError } from "#agent/rules/backups/backup-status.ts";
-import type { PruneOrder } from "#agent/rules/backups/retention.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import type { AgentContext, BackupMember, BackupWorker } from "#agent/state/agent-context.ts";
+import { BackupError } from "#backup/backup-error.ts";
+import { createEncryptedFormat } from "#backup/backup-format.ts";
+import { type BackupInfo, compareNewestFirst } from "#backup/backup-info.ts";
+import type { PruneOrder } from "#backup/retention.ts";
 import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkBackupFailure, OBSERVE_MS, ScheduleChecker } from "./checkers/backups-are-regular.ts";

@@ -2,9 +2,9 @@
 
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import type { PieceStatus } from "#agent/rules/backups/pieces.ts";
-import type { Retention } from "#agent/rules/backups/retention-flag.ts";
 import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
 import type { Supervisor } from "#agent/supervisor.ts";
+import type { Retention } from "#backup/retention-flag.ts";
 import type { Protection } from "#discovery-api/signed/protection.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { isExpectedError } from "#lib/errors.ts";

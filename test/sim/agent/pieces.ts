@@ -3,12 +3,12 @@
  * that is kept in memory. A piece holds the numbers of the clients' writes instead of their keys.
  */
 
-import type { BackupKeys } from "#agent/backup/backup-format.ts";
-import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
-import type { Destination } from "#agent/backup/destination.ts";
 import { getChainFolder, readEvents, readRecords } from "#agent/backup/pieces/piece-format.ts";
 import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
 import type { ChainId } from "#agent/rules/backups/pieces.ts";
+import type { BackupKeys } from "#backup/backup-format.ts";
+import type { BackupStoreAccess } from "#backup/backup-store.ts";
+import type { Destination } from "#backup/destination.ts";
 import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Backup } from "./backups.ts";

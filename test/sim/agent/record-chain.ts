@@ -1,11 +1,11 @@
 /** The child process that stores the pieces: the real `ChainRecorder`, with a simulated watch and destination. */
 import { create } from "@bufbuild/protobuf";
-import type { Chunks } from "#agent/backup/destination.ts";
 import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
 import { ChainRecorder, type RecorderIo } from "#agent/backup/pieces/record-chain.ts";
-import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { ChainId, ChainProgress, ChainStart, PieceInfo } from "#agent/rules/backups/pieces.ts";
 import { raceWithAbort } from "#agent/system/abort.ts";
+import { BackupError } from "#backup/backup-error.ts";
+import type { Chunks } from "#backup/destination.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";

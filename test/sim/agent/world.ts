@@ -1,8 +1,8 @@
 /** One signed token with its machines, in virtual time. A seed's faults and a test's script both act on it. */
 
-import type { Retention } from "#agent/rules/backups/retention-flag.ts";
 import { isReplaced } from "#agent/rules/lineage.ts";
 import type { MaintenanceWindow } from "#agent/rules/space.ts";
+import type { Retention } from "#backup/retention-flag.ts";
 import { must } from "#lib/assert.ts";
 import { TERMINAL_ESCAPE } from "#test/support/hostile/hostile-service.ts";
 import { EventCounts } from "../event-counts.ts";

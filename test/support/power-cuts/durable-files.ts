@@ -5,26 +5,21 @@
 import { cpSync, existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, type TestContext, test } from "vitest";
-import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
-import { BackupStore } from "#agent/backup/backup-store.ts";
-import { DirectoryDestination } from "#agent/backup/destination.ts";
 import { buildCluster } from "#agent/backup/jobs/replay-jobs.ts";
-import {
-  type DataLocation,
-  getTlsPaths,
-  listAside,
-  locateAside,
-  locateStaged,
-} from "#agent/member/data/data-location.ts";
+import { getTlsPaths, listAside, locateAside, locateStaged } from "#agent/member/data/data-location.ts";
 import { readData } from "#agent/member/data/read-data.ts";
 import { readDefaultsRecord, writeDefaultsRecord } from "#agent/member/settings/previous-run.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { CertificateFiles } from "#agent/tls/certificate-files.ts";
 import { openReportMemory } from "#agent/token/report-memory.ts";
+import { createEncryptedFormat } from "#backup/backup-format.ts";
+import { BackupStore } from "#backup/backup-store.ts";
+import { DirectoryDestination } from "#backup/destination.ts";
 import { PartialFile } from "#discovery/registry/sqlite/sqlite-file.ts";
 import { verifyAs } from "#discovery-api/client/signed/verify-state.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
+import type { DataLocation } from "#etcd-core/data-dir/data-paths.ts";
 import { readDatabases } from "#etcd-core/data-dir/has-member-data.ts";
 import { BackendWriter } from "#etcd-core/storage/backend-writer.ts";
 import { BatchWriter } from "#etcd-core/storage/batch.ts";
@@ -47,7 +42,7 @@ import {
   openDisk,
   storeMember,
 } from "#test/unit/agent/backup/jobs/stored-machine.ts";
-import { collectBytes } from "#test/unit/agent/backup/memory-destination.ts";
+import { collectBytes } from "#test/unit/backup/memory-destination.ts";
 import { report } from "#test/unit/discovery/support/signed-messages.ts";
 import { buildEntry, buildWalOptions, METADATA } from "#test/unit/etcd-core/wal/support/logs.ts";
 import { expectDurable, LOSSES, type Loss, type PowerCutDisk } from "./expect-durable.ts";

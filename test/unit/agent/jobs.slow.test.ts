@@ -6,9 +6,9 @@ import { createServer, type IncomingMessage, type RequestListener, type Server }
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { runJob } from "#agent/backup/jobs/run-job.ts";
-import { LEFT_KEY } from "#agent/rules/membership/join-record.ts";
+import { LEFT_KEY } from "#agent/rules/membership/cluster-keys.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
 import { getFreePort } from "#test/support/ports.ts";

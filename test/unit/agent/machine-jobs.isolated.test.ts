@@ -3,14 +3,14 @@
 import { readdirSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { openDestination } from "#agent/backup/backup-store.ts";
 import { runBackupJob, runJob } from "#agent/backup/jobs/run-job.ts";
 import { keepBackingUp } from "#agent/backup/keep-backing-up.ts";
-import { scanDatabase } from "#agent/member/data/database-file.ts";
+import { scanDatabase } from "#agent/member/data/scan-database.ts";
 import { getAppliedPieces } from "#agent/rules/backups/restore-target.ts";
-import { LEFT_KEY } from "#agent/rules/membership/join-record.ts";
+import { LEFT_KEY } from "#agent/rules/membership/cluster-keys.ts";
 import type { AgentContext, BackupKeeper } from "#agent/state/agent-context.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
+import { openDestination } from "#backup/backup-store.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";

@@ -25,7 +25,7 @@ const AT_START = [
   "src/etcd-core/state/auth/jwt-tokens.ts",
   // An agent uses these two only in the short-lived process of a job.
   "src/agent/backup/jobs/job-table.ts",
-  "src/agent/backup/backup-store.ts",
+  "src/backup/backup-store.ts",
   "src/net/pki/self-signed.ts",
   "src/net/web/assets.ts",
 ];

@@ -1,7 +1,5 @@
 /** Fuzzes the names and contents that a backup destination returns. Any change is rejected, and yields no wrong byte. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert";
-import { createEncryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
-import { compress, decompress } from "#agent/backup/compression.ts";
 import {
   formatPieceName,
   parseChain,
@@ -9,12 +7,14 @@ import {
   readEvents,
   readRecords,
 } from "#agent/backup/pieces/piece-format.ts";
-import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
+import { createEncryptedFormat, PLAIN_FORMAT } from "#backup/backup-format.ts";
+import type { BackupInfo } from "#backup/backup-info.ts";
+import { compress, decompress } from "#backup/compression.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { catchRejection, hasCode } from "#lib/errors.ts";
 import { Random } from "#test/sim/random.ts";
-import { collectBytes } from "#test/unit/agent/backup/memory-destination.ts";
 import { deleteEvent, KEYS, putEvent, toRecord } from "#test/unit/agent/backup/pieces/stored-chain.ts";
+import { collectBytes } from "#test/unit/backup/memory-destination.ts";
 
 const BACKUPS = 8;
 const NAMES = 400;

@@ -1,6 +1,6 @@
 /** The messages between an agent and a job's child process. */
 import { inspect } from "node:util";
-import { BackupError } from "#agent/rules/backups/backup-status.ts";
+import { BackupError } from "#backup/backup-error.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, isExpectedError, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 

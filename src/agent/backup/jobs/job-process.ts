@@ -1,7 +1,7 @@
 /** The child process that `runJob` starts. It takes one request and responds, and the agent then kills it. */
 
 import { flushCompileCache } from "node:module";
-import { explainDiskError } from "#agent/member/data/data-location.ts";
+import { explainDiskError } from "#etcd-core/data-dir/disk-errors.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { startThread } from "#lib/start-thread.ts";
 import {

@@ -12,7 +12,8 @@ import {
   type LeaseSummary,
   type PreviewOrder,
 } from "#agent/rules/backups/restored-keys.ts";
-import { INTERNAL_PREFIX } from "#agent/rules/membership/join-record.ts";
+import { INTERNAL_PREFIX } from "#agent/rules/membership/cluster-keys.ts";
+import type { BackupStoreAccess } from "#backup/backup-store.ts";
 import { decodeMessage } from "#etcd-api/proto/codec.ts";
 import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import type { BboltDatabase } from "#etcd-core/bbolt/database.ts";
@@ -22,7 +23,6 @@ import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { useNameServers } from "#lib/resolver.ts";
-import type { BackupStoreAccess } from "../backup-store.ts";
 import { fetchBackup, takeSnapshot } from "./backup-jobs.ts";
 import { KeyTable, toExample } from "./key-table.ts";
 import {

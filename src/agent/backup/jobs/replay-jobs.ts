@@ -3,15 +3,16 @@
 import { createHash } from "node:crypto";
 import { statSync } from "node:fs";
 import type { BuildOptions } from "#agent/machine.ts";
-import type { DataLocation } from "#agent/member/data/data-location.ts";
-import { scanDatabase } from "#agent/member/data/database-file.ts";
 import { replayLog } from "#agent/member/data/replay-log.ts";
-import { JOIN_LOCK_KEY, JOIN_RECORD_KEY } from "#agent/rules/membership/join-record.ts";
+import { scanDatabase } from "#agent/member/data/scan-database.ts";
+import { JOIN_LOCK_KEY } from "#agent/rules/membership/cluster-keys.ts";
 import { keepsUsers } from "#agent/rules/recovery/carryover.ts";
+import { type BackupStoreAccess, openStore } from "#backup/backup-store.ts";
+import { JOIN_RECORD_KEY } from "#discovery-api/health/join-record.ts";
 import { decodeMessage } from "#etcd-api/proto/codec.ts";
 import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { type DataLocation, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
 import type { RestoreOptions } from "#etcd-core/storage/restored-database.ts";
 import { HASH_BYTES } from "#etcd-core/storage/snapshot-file.ts";
@@ -19,7 +20,6 @@ import { readMetadata } from "#etcd-core/wal/contents.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
-import { type BackupStoreAccess, openStore } from "../backup-store.ts";
 import { listLastingLeases, listReleasedKeys, readUsersAndLeases } from "./users-and-leases.ts";
 
 export interface StoppedBackupInput extends BackupStoreAccess {

@@ -1,12 +1,12 @@
 /** Runs heavy or untrusted work in a child process, so that it can neither block the agent nor take it down. */
 import { type ChildProcess, fork } from "node:child_process";
-import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { AppliedPieces } from "#agent/rules/recovery/recovery-request.ts";
 import { withConnection } from "#agent/system/abort.ts";
+import { BackupError } from "#backup/backup-error.ts";
+import type { BackupStoreAccess } from "#backup/backup-store.ts";
 import { EnvironmentError, getErrorMessage, hasCode, toProblem } from "#lib/errors.ts";
 import { isUpgraded, locateSibling, NO_DEBUGGER_FLAG, withCompileCache } from "#lib/start-thread.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import type { BackupStoreAccess } from "../backup-store.ts";
 import {
   decodeFailure,
   JOB_PROTOCOL,

@@ -4,6 +4,7 @@
  */
 
 import { appendFileSync, closeSync, openSync, readSync, rmSync } from "node:fs";
+import type { NamedBackup } from "#backup/backup-store.ts";
 import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
 import { Event_EventType, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
@@ -22,7 +23,6 @@ import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toTemporaryPath, writeFileDurably } from "#lib/files/write-file.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import type { NamedBackup } from "../backup-store.ts";
 import { GUESSED, readEvents, readRecords, type WatchEvent } from "./piece-format.ts";
 import type { PieceStore } from "./piece-store.ts";
 

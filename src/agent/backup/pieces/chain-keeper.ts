@@ -6,7 +6,6 @@
 import type { Logger } from "pino";
 import type { Clock, Machine } from "#agent/machine.ts";
 import type { PieceQuery } from "#agent/rules/agent-api.ts";
-import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import type { ScheduledChains } from "#agent/rules/backups/backup-schedule.ts";
 import {
   type ChainProgress,
@@ -22,6 +21,7 @@ import {
   type MemberStatus,
 } from "#agent/rules/machine-status.ts";
 import type { BackupWorker } from "#agent/state/agent-context.ts";
+import type { BackupInfo } from "#backup/backup-info.ts";
 import { toProblem } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 

@@ -1,13 +1,19 @@
 /** The names and contents of pieces. docs/internals/backups.md describes their encryption. */
 
 import type { ChainId, PieceInfo } from "#agent/rules/backups/pieces.ts";
+import {
+  type BackupKeys,
+  formatTimestamp,
+  isSameName,
+  parseTimestamp,
+  signName,
+} from "#backup/backup-format.ts";
 import { abbreviateToken } from "#discovery-api/signed/messages.ts";
 import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
 import { type Event, EventSchema, type KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
 import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
 import { Reader } from "#etcd-api/proto/wire.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { type BackupKeys, formatTimestamp, isSameName, parseTimestamp, signName } from "../backup-format.ts";
 
 /** Returns the folder that holds all of a token's chains. */
 export function getPiecesFolder({ token }: BackupKeys): string {

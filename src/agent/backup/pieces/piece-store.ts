@@ -8,7 +8,6 @@ import {
   followChain,
   type ListedPiece,
   type PieceInfo,
-  type PrunedBackups,
   type Reach,
   selectExpiredChains,
   startReach,
@@ -23,13 +22,20 @@ import {
   markRewound,
 } from "#agent/rules/backups/restore-target.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { type BackupKeys, createEncryptedFormat } from "#backup/backup-format.ts";
+import {
+  type BackupStoreAccess,
+  type NamedBackup,
+  openDestination,
+  toBackupError,
+} from "#backup/backup-store.ts";
+import type { Chunks, Destination } from "#backup/destination.ts";
+import type { PrunedBackups } from "#backup/retention.ts";
 import { getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
+import { formatTime } from "#lib/format-time.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { type BackupKeys, createEncryptedFormat } from "../backup-format.ts";
-import { type BackupStoreAccess, type NamedBackup, openDestination, toBackupError } from "../backup-store.ts";
-import type { Chunks, Destination } from "../destination.ts";
 import {
   formatPieceName,
   getChainFolder,

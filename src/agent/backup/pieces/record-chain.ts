@@ -3,8 +3,8 @@
  * long as the chain lasts.
  */
 import type { Clock } from "#agent/machine.ts";
-import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { ChainProgress, ChainStart, HistoryPoint } from "#agent/rules/backups/pieces.ts";
+import { BackupError } from "#backup/backup-error.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { decodeMessage, toNumber } from "#etcd-api/proto/codec.ts";

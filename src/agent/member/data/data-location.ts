@@ -1,18 +1,8 @@
-/**
- * Where a machine keeps its member's data, the data that it has moved aside or staged, and the agent's own files. It
- * also explains the errors of that disk.
- */
+/** Where a machine keeps the data that it has moved aside or staged, and the agent's certificates. */
 
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, relative, resolve, sep } from "node:path";
-import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
-import { EnvironmentError, getErrorCode, getErrorMessage, isExpectedError } from "#lib/errors.ts";
-
-/** A data directory. An empty `walDir` means `member/wal`. */
-export interface DataLocation {
-  readonly dataDir: string;
-  readonly walDir: string;
-}
+import { type DataLocation, getAgentFolder, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 
 /** Returns the names of the `aside-…` folders, the oldest first. */
 export function listAside({ dataDir }: DataLocation): string[] {
@@ -50,19 +40,6 @@ export function findExistingFolder(folder: string): string {
   return existsSync(path) || path === dirname(path) ? path : findExistingFolder(dirname(path));
 }
 
-/**
- * Returns the absolute path of the folder for the agent's own files, which stays in place when the member's data is
- * moved aside. Create the folder with `makeDirectory`, which gives it mode 0700.
- */
-export function getAgentFolder(dataDir: string): string {
-  return resolve(dataDir, "agent");
-}
-
-/** Returns the file that a running agent keeps open and locked. */
-export function getAgentLockPath(dataDir: string): string {
-  return resolve(getAgentFolder(dataDir), "lock");
-}
-
 /** A certificate shares its file with its key, so that one rename replaces both. */
 export type TlsPaths = Readonly<Record<"peerCa" | "clientCa" | "peer" | "server" | "root", string>>;
 
@@ -75,25 +52,4 @@ export function getTlsPaths(folder: string): TlsPaths {
     server: join(folder, "server.pem"),
     root: join(folder, "root.pem"),
   };
-}
-
-/**
- * Runs `work`, and turns a system error into EnvironmentError data_dir.
- * @param action The words after "cannot" in the error message.
- */
-export function withDiskErrors<T>(action: string, work: () => T): T {
-  try {
-    return work();
-  } catch (error) {
-    throw explainDiskError(action, error);
-  }
-}
-
-/** Turns a system error into EnvironmentError data_dir, and returns any other error unchanged. */
-export function explainDiskError(action: string, cause: unknown): unknown {
-  if (isExpectedError(cause) || getErrorCode(cause) === "") return cause;
-  return new EnvironmentError("data_dir", `cannot ${action}: ${getErrorMessage(cause)}`, {
-    advice: "check the free space and the permissions of --data-dir and --wal-dir",
-    cause,
-  });
 }

@@ -3,11 +3,12 @@
 import type { DataContents, StoredData } from "#agent/rules/machine-status.ts";
 import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import { AlarmMemberSchema, AlarmType } from "#etcd-api/proto/gen/rpc_pb.ts";
+import type { DataLocation } from "#etcd-core/data-dir/data-paths.ts";
+import { type MemberFiles, statData, statDatabase } from "#etcd-core/data-dir/member-files.ts";
+import { readDatabaseFile } from "#etcd-core/storage/database-file.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { DataLocation } from "./data-location.ts";
-import { readDatabaseFile, scanDatabase } from "./database-file.ts";
-import { type MemberFiles, statData, statDatabase } from "./member-files.ts";
 import { describeData } from "./read-data.ts";
+import { scanDatabase } from "./scan-database.ts";
 
 /** The inspection fails if the files have changed during this many reads in a row. */
 const READS_MAX = 5;

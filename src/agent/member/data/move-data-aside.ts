@@ -4,11 +4,11 @@ import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import type { Logger } from "pino";
 import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
-import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { type DataLocation, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
-import { type DataLocation, listAside } from "./data-location.ts";
+import { listAside } from "./data-location.ts";
 
 /**
  * Renames `member` to `aside-TIME-RANDOM/member`, and logs that. The new folder is itself a data directory. It stays

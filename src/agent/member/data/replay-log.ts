@@ -7,7 +7,7 @@
  */
 import { constants, copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { LogPosition } from "#agent/rules/lineage.ts";
+import type { LogPosition } from "#etcd-api/peers/log-position.ts";
 import { toNumber } from "#etcd-api/proto/codec.ts";
 import type { InternalRaftRequest } from "#etcd-api/proto/gen/raft_internal_pb.ts";
 import { decodePayload, type EntryPayload } from "#etcd-api/proto/payload.ts";
@@ -15,7 +15,8 @@ import { catchRpcError } from "#etcd-api/proto/rpc-error.ts";
 import { readVersion } from "#etcd-core/cluster/member-buckets.ts";
 import { VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
 import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
-import { getDataPaths, makeDataFolder } from "#etcd-core/data-dir/data-paths.ts";
+import { type DataLocation, getDataPaths, makeDataFolder } from "#etcd-core/data-dir/data-paths.ts";
+import { type MemberFiles, openMemberFiles } from "#etcd-core/data-dir/member-files.ts";
 import { DEFAULT_COST, hashPassword } from "#etcd-core/state/auth/bcrypt.ts";
 import { NOBODY } from "#etcd-core/state/auth/caller.ts";
 import { toV3Command } from "#etcd-core/state/command.ts";
@@ -23,6 +24,7 @@ import { mayHaveOldMembers } from "#etcd-core/state/old-members.ts";
 import { checkWholeTxn } from "#etcd-core/state/permissions.ts";
 import { V3Machine, type V3Options } from "#etcd-core/state/v3-machine.ts";
 import type { Backend } from "#etcd-core/storage/backend.ts";
+import { isSqlite } from "#etcd-core/storage/database-file.ts";
 import { exportDatabase } from "#etcd-core/storage/export-backend.ts";
 import { getGenerationPath } from "#etcd-core/storage/generations.ts";
 import { importBbolt } from "#etcd-core/storage/import-bbolt.ts";
@@ -31,9 +33,6 @@ import { createFile } from "#etcd-core/storage/sqlite-file.ts";
 import { catchRejection, EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import type { DataLocation } from "./data-location.ts";
-import { isSqlite } from "./database-file.ts";
-import { type MemberFiles, openMemberFiles } from "./member-files.ts";
 
 const OPTIONS: V3Options = {
   // No time passes here, and a member raises a short TTL to its own minimum when it loads the lease.

@@ -5,11 +5,12 @@ import { join } from "node:path";
 import * as v from "valibot";
 import { type AgentState, EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { AGENT_STATE } from "#agent/rules/schemas.ts";
+import { getAgentFolder } from "#etcd-core/data-dir/data-paths.ts";
+import { withDiskErrors } from "#etcd-core/data-dir/disk-errors.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { replaceFileSync } from "#lib/files/write-file.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { getAgentFolder, withDiskErrors } from "./data-location.ts";
 
 const FILE = "state.json";
 

@@ -10,11 +10,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import * as v from "valibot";
 import { lockFile } from "#etcd-core/data-dir/data-dir-lock.ts";
+import { getAgentFolder, getAgentLockPath } from "#etcd-core/data-dir/data-paths.ts";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import { getAgentFolder, getAgentLockPath } from "../data/data-location.ts";
 
 const FILE = "member.pid";
 /** An orphan gets this long after SIGTERM, and as long again after SIGKILL. */

@@ -7,13 +7,12 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { TRIAL_FAILED } from "#agent/rules/choose-announcement.ts";
 import { ExitErrorFinder, NO_ERROR } from "#agent/rules/member-failures.ts";
-import type { ProgramVersion } from "#agent/rules/membership/check-version.ts";
 import { formatMemberValue } from "#discovery-api/client/registration/initial-cluster.ts";
 import { ETCD_RELEASES, type MinorVersion } from "#etcd-api/proto/etcd-version.ts";
+import type { ProgramVersion } from "#etcd-core/cluster/check-version.ts";
 import { getVersionRange } from "#etcd-core/cluster/presented-version.ts";
-import { makeDataFolder } from "#etcd-core/data-dir/data-paths.ts";
+import { getAgentFolder, makeDataFolder } from "#etcd-core/data-dir/data-paths.ts";
 import { getErrorCode, RefusedError } from "#lib/errors.ts";
-import { getAgentFolder } from "../data/data-location.ts";
 import { type EtcdCommand, NO_QUOTA } from "../settings/etcd-command.ts";
 import { spawnMember } from "./spawn-member.ts";
 

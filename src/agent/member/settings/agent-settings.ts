@@ -1,9 +1,9 @@
 /** An agent's settings. They are plain data, so that they can be sent to a child process as JSON. */
 
 import type { JoinPolicy } from "#agent/machine.ts";
-import type { Retention } from "#agent/rules/backups/retention-flag.ts";
+import type { Retention } from "#backup/retention-flag.ts";
+import type { MemberCredentials } from "#etcd-api/client/member-credentials.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
-import type { MemberCredentials } from "../cluster-access.ts";
 
 /** These settings include the secret and a password, so they must stay out of logs and command lines. */
 export interface AgentSettings {

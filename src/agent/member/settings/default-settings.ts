@@ -1,13 +1,13 @@
 /** Decides which of etcd's settings the agent supplies, and their values. */
 
 import { isIP } from "node:net";
+import type { MemberCredentials } from "#etcd-api/client/member-credentials.ts";
 import { findOpenListener } from "#etcd-core/config/lend-certificate.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type ListenUrl, parseUrls } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { isLoopbackHost } from "#lib/local-host.ts";
-import type { MemberCredentials } from "../cluster-access.ts";
 import { getTlsPaths, type TlsPaths } from "../data/data-location.ts";
 import { type MemberSettings, toMemberSettings } from "./agent-settings.ts";
 import type { EtcdCommand, SuppliedSettings } from "./etcd-command.ts";

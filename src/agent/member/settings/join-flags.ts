@@ -1,11 +1,12 @@
 /** The flags of `quorate join`, which `quorate doctor` also reads. */
 
 import { isIP } from "node:net";
-import { BACKUP_FLAGS } from "#agent/backup/backup-flags.ts";
+import { BACKUP_FLAGS } from "#agent/backup/schedule-flags.ts";
 import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
 import { parseMaintenanceWindow } from "#agent/rules/space.ts";
 import { DISCOVERY_TLS_FLAGS } from "#discovery-api/client/discovery-tls-flags.ts";
 import { joinUrlFlag, SECRET_FLAGS } from "#discovery-api/signed/secret-flags.ts";
+import { ACCESS_FLAGS } from "#etcd-api/client/member-credentials.ts";
 import { LEND_CERT_FLAG } from "#etcd-core/config/lend-certificate.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import {
@@ -22,7 +23,6 @@ import {
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { parseHostPort } from "#lib/flags/parse-host-port.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
-import { ACCESS_FLAGS } from "../cluster-access.ts";
 
 export type JoinValues = FlagValues<MergedGroups<typeof JOIN_FLAGS>>;
 

@@ -4,10 +4,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import * as v from "valibot";
-import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { type DataLocation, getAgentFolder, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
-import { type DataLocation, getAgentFolder } from "../data/data-location.ts";
 import { describeData } from "../data/read-data.ts";
 import type { InterfaceAddress } from "./choose-address.ts";
 

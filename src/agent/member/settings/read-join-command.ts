@@ -1,8 +1,10 @@
 /** Combines the flags of `quorate join` with the settings of the command that it wraps. */
 import { existsSync } from "node:fs";
-import { describeMistake, NO_BACKUPS } from "#agent/backup/backup-flags.ts";
+import { describeMistake } from "#agent/backup/schedule-flags.ts";
+import { NO_BACKUPS } from "#backup/backup-flags.ts";
 import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { checkUrlKinds, PREVIOUS_JOIN_URL_VARIABLE } from "#discovery-api/signed/secret-flags.ts";
+import type { MemberCredentials } from "#etcd-api/client/member-credentials.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { UsageError } from "#lib/errors.ts";
@@ -10,7 +12,6 @@ import { mergeFlagGroups } from "#lib/flags/flags.ts";
 import { type Environment, type ParsedFlags, resolveFlagValues } from "#lib/flags/parse.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import type { HostPort } from "#lib/host-port.ts";
-import type { MemberCredentials } from "../cluster-access.ts";
 import { type AgentSettings, toMemberSettings } from "./agent-settings.ts";
 import type { EtcdCommand } from "./etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues } from "./join-flags.ts";

@@ -1,6 +1,6 @@
 /** Lists the settings that should be equal on all machines of a cluster, for `quorate status` to compare. */
 
-import { isRemote, NO_BACKUPS } from "#agent/backup/backup-flags.ts";
+import { isRemote, NO_BACKUPS } from "#backup/backup-flags.ts";
 import { NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
 import { type Flag, formatDuration, mergeFlagGroups } from "#lib/flags/flags.ts";
 import type { EtcdCommand } from "./etcd-command.ts";

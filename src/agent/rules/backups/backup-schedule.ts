@@ -1,12 +1,13 @@
 /** Decides when a member takes a backup. docs/internals/backups.md explains the rules. Pure. */
 
+import { BackupError } from "#backup/backup-error.ts";
+import { type BackupInfo, compareNewestFirst } from "#backup/backup-info.ts";
 import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
 import { hasCode, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { BackupRequest } from "../agent-api.ts";
 import type { ListedBackup } from "../machine-status.ts";
-import { type BackupInfo, compareNewestFirst } from "./backup-info.ts";
-import { BackupError, getGraceMs } from "./backup-status.ts";
+import { getGraceMs } from "./backup-status.ts";
 
 /** The pause while another member takes a backup, or while this one has no quorum or report. */
 const POLL_MS = 2000;

@@ -1,5 +1,4 @@
 /** How up to date a machine's backups are, and the one rule that says when they are overdue. Pure. */
-import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
 
 /** A backup that is due gets one more interval to succeed, within these limits. */
 const GRACE_MS = { min: 120_000, max: 3_600_000 };
@@ -49,20 +48,4 @@ export function updateBackupStatus(
   // otherwise be late as soon as it appears.
   const earliest = isNew ? now : Math.min(before.dueAt, now);
   return { lastAt, dueAt: Math.max(earliest, lastAt === undefined ? 0 : lastAt + intervalMs), intervalMs };
-}
-
-/** A failure of one step of a backup. */
-export class BackupError extends EnvironmentError {
-  /**
-   * The words after "cannot", such as "list the backups". They name no bucket, path or account, so they are safe to
-   * publish.
-   */
-  readonly action: string;
-  readonly reason: string;
-
-  constructor(action: string, reason: string, options?: AdviceOptions) {
-    super("backup_failed", `cannot ${action}: ${reason}`, options);
-    this.action = action;
-    this.reason = reason;
-  }
 }

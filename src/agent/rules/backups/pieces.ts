@@ -2,7 +2,8 @@
  * Continuous backup stores the writes after a full backup as a chain of pieces. These rules say how far a chain reaches,
  * when it is too far behind, and when it expires. docs/internals/backups.md explains them. Pure.
  */
-import { comparePositions, type LogPosition } from "../lineage.ts";
+import type { PrunedBackups } from "#backup/retention.ts";
+import { comparePositions, type LogPosition } from "#etcd-api/peers/log-position.ts";
 
 /** The backup to which a chain belongs. Both values are known before that backup has been stored. */
 export interface ChainId {
@@ -158,14 +159,6 @@ export function isLagging(status: PieceStatus | undefined): boolean {
 }
 
 const CHAIN_KEPT_MS = 2 * 86_400_000;
-
-export interface PrunedBackups<Backup> {
-  /** The backup that this machine has just taken. Its time is used as the current time. */
-  readonly saved: Backup;
-  /** The backups that retention has left, the newest first. */
-  readonly kept: readonly Backup[];
-  readonly removed: readonly Backup[];
-}
 
 /**
  * Returns the chains to remove after a new backup. A chain expires as a whole, because it is useless without its first

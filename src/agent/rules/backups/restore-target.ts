@@ -1,14 +1,12 @@
 /** Chooses the backup for the moment or the revision that an operator asks for, and says how close it gets. Pure. */
+
+import { compareNewestFirst } from "#backup/backup-info.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
+import { formatTime } from "#lib/format-time.ts";
 import { toGeneration } from "../lineage.ts";
 import type { ListedBackup } from "../machine-status.ts";
-import {
-  type AppliedPieces,
-  formatTarget,
-  formatTime,
-  type RestoreTarget,
-} from "../recovery/recovery-request.ts";
-import { compareNewestFirst, findOriginal, MAY_BE_COPY } from "./backup-info.ts";
+import { type AppliedPieces, formatTarget, type RestoreTarget } from "../recovery/recovery-request.ts";
+import { findOriginal, MAY_BE_COPY } from "./find-original.ts";
 import { findRollback, getReach, type HistoryPoint, startReach } from "./pieces.ts";
 
 /** Whether a write with this time and revision is too late for the target. */

@@ -1,5 +1,6 @@
 /** Decides which cluster the machines' answers are about, and whose member list to believe. Pure. */
 
+import { compareNames } from "#discovery-api/signed/members.ts";
 import type { Announcement, Report, ReportedMember } from "#discovery-api/signed/messages.ts";
 import { isReplaced } from "../lineage.ts";
 import {
@@ -15,7 +16,6 @@ import {
   type MachineSurvey,
   type SilentMember,
 } from "../machine-survey.ts";
-import { compareNames } from "../members.ts";
 
 export interface TokenHints {
   readonly report?: Pick<Report, "clusterId" | "members" | "health" | "lastBackup"> | undefined;

@@ -2,6 +2,7 @@
 
 import type { ClusterFacts, MachineFacts, MemberFacts } from "#discovery-api/health/facts.ts";
 import type { Cause } from "#discovery-api/health/finding.ts";
+import { listVoters, sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { AGENT_SILENT } from "#discovery-api/signed/reported-health.ts";
 import type { Problem } from "#lib/errors.ts";
@@ -9,7 +10,6 @@ import { getQuorum } from "#lib/quorum.ts";
 import { isReplaced } from "../lineage.ts";
 import { BOTH_JOIN_URLS, isServing, toMemberEvidence } from "../machine-status.ts";
 import { type AnsweringMachine, describeSilence, type SilentMember } from "../machine-survey.ts";
-import { listVoters, sharesUrl } from "../members.ts";
 import { checkRoomForCopy } from "../space.ts";
 import { type ClusterStatus, findMembership, type TokenHints } from "./cluster-status.ts";
 

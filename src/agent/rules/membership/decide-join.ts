@@ -6,10 +6,10 @@ import {
   type InitialCluster,
 } from "#discovery-api/client/registration/initial-cluster.ts";
 import type { Registrant } from "#discovery-api/client/registration/rules.ts";
+import { formatMemberLabel, listVoters, sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { toNumericId } from "#etcd-api/proto/member-id.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import { formatMemberLabel, listVoters, sharesUrl } from "../members.ts";
 import { type AssessedSurvey, isReachable } from "./liveness.ts";
 import type { Survey } from "./survey.ts";
 import { getStallLimitMs } from "./watch-learner.ts";

@@ -1,9 +1,9 @@
 /** Chooses the next step of a planned removal (docs/internals/replacement.md, "Leaving and shrinking"). Pure. */
 
+import { compareNames, formatMemberLabel, listVoters } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { plural } from "#lib/plural.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { compareNames, formatMemberLabel, listVoters } from "../members.ts";
 import { findJoiningLearner } from "./decide-join.ts";
 import type { Survey } from "./survey.ts";
 

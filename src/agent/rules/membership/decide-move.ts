@@ -1,9 +1,9 @@
 /** Decides how a running member at a new address corrects the peer URLs in its cluster's member list. Pure. */
 
+import { formatMemberLabel, hasMoved, sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { findHttpHost, isLocalHost } from "#lib/local-host.ts";
 import type { MachineStatus } from "../machine-status.ts";
-import { formatMemberLabel, hasMoved, sharesUrl } from "../members.ts";
 
 export type MoveDecision =
   | { readonly type: "stay" }

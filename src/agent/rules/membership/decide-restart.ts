@@ -1,10 +1,10 @@
 /** Decides whether a machine may start with the data on its disk (docs/internals/replacement.md, "Returning with data"). Pure. */
 
 import type { Registrant } from "#discovery-api/client/registration/rules.ts";
+import { formatMemberLabel, hasMoved, sharesUrl } from "#discovery-api/signed/members.ts";
 import type { Descriptor, ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
-import { formatMemberLabel, hasMoved, sharesUrl } from "../members.ts";
 import { decideJoin, type Newcomer } from "./decide-join.ts";
 import { type AssessedSurvey, isReachable } from "./liveness.ts";
 

@@ -1,9 +1,9 @@
 /** Determines from consecutive surveys which members are alive. Missing evidence never counts as silence. Pure. */
 
+import { listVoters } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { isServing } from "../machine-status.ts";
-import { listVoters } from "../members.ts";
 import type { Survey } from "./survey.ts";
 import type { LearnerWatch } from "./watch-learner.ts";
 

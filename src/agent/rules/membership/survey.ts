@@ -1,8 +1,9 @@
 /** One survey of a running cluster, and the operations that a joining machine performs on it. Pure. */
+
+import type { JoinRecord } from "#discovery-api/health/join-record.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import type { ClusterVersions } from "#etcd-core/cluster/check-version.ts";
 import type { MachineStatus } from "../machine-status.ts";
-import type { ClusterVersions } from "./check-version.ts";
-import type { JoinRecord } from "./join-record.ts";
 import type { PeerTraffic } from "./peer-traffic.ts";
 
 export interface Survey {

@@ -5,11 +5,11 @@
 
 import { checkProtection, findWeakness } from "#discovery-api/signed/check-protection.ts";
 import { SIDES } from "#discovery-api/signed/protection.ts";
+import { checkVersion, type ProgramVersion, parseMinor } from "#etcd-core/cluster/check-version.ts";
 import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { checkRevoked } from "../health/compare-settings.ts";
 import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
-import { checkVersion, type ProgramVersion, parseMinor } from "../membership/check-version.ts";
 import { checkQuota } from "../space.ts";
 import type { KnownCluster } from "./known-clusters.ts";
 import { findShortage, type RecoverySource } from "./recovery-source.ts";

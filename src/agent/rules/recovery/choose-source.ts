@@ -1,6 +1,8 @@
 /** Chooses the data from which the new cluster starts. Pure. */
+
+import { comparePositions, EMPTY_LOG } from "#etcd-api/peers/log-position.ts";
 import type { Problem } from "#lib/errors.ts";
-import { findOriginal, MAY_BE_COPY } from "../backups/backup-info.ts";
+import { findOriginal, MAY_BE_COPY } from "../backups/find-original.ts";
 import {
   explainMissedRevision,
   explainTooEarly,
@@ -9,7 +11,7 @@ import {
   toExactTarget,
 } from "../backups/restore-target.ts";
 import { listAgentAddresses } from "../contact.ts";
-import { comparePositions, EMPTY_LOG, hasLostWrites, isReplaced } from "../lineage.ts";
+import { hasLostWrites, isReplaced } from "../lineage.ts";
 import { hasLeader, isKeepingUp } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { findVersionProblem } from "./check-joins.ts";

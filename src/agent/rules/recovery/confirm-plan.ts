@@ -1,9 +1,11 @@
 /** Turns a plan into the chosen machine's order, and checks there that the plan still holds. Pure. */
+
+import { EMPTY_LOG } from "#etcd-api/peers/log-position.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { createSupersededError } from "../agent-state.ts";
 import { getAppliedPieces } from "../backups/restore-target.ts";
 import { listAgentAddresses, toContact } from "../contact.ts";
-import { EMPTY_LOG, type Lineage, toGeneration } from "../lineage.ts";
+import { type Lineage, toGeneration } from "../lineage.ts";
 import type { ClusterMembers } from "../machine-status.ts";
 import type { MachineSurvey } from "../machine-survey.ts";
 import { isHigher } from "./attempt.ts";

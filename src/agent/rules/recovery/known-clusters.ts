@@ -1,16 +1,11 @@
 /** Collects every cluster that any machine, backup or report knows of, because a recovery must replace them all. Pure. */
 
+import { listVoters } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { comparePositions, EMPTY_LOG } from "#etcd-api/peers/log-position.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { toContact } from "../contact.ts";
-import {
-  comparePositions,
-  EMPTY_LOG,
-  findReplaced,
-  GENERATION_REVISIONS,
-  type Lineage,
-  type ReplacedCluster,
-} from "../lineage.ts";
+import { findReplaced, GENERATION_REVISIONS, type Lineage, type ReplacedCluster } from "../lineage.ts";
 import type { DataStatus, ListedBackup } from "../machine-status.ts";
 import {
   type AnsweringMachine,
@@ -19,7 +14,6 @@ import {
   type MachineSurvey,
   type SilentMember,
 } from "../machine-survey.ts";
-import { listVoters } from "../members.ts";
 import type { OpenAttempt } from "./attempt.ts";
 import type { ReportHint } from "./recovery-request.ts";
 import { isComplete, type RecoverySource } from "./recovery-source.ts";

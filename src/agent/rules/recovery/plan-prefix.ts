@@ -3,7 +3,7 @@ import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
-import { MAY_BE_COPY } from "../backups/backup-info.ts";
+import { MAY_BE_COPY } from "../backups/find-original.ts";
 import type { KeyGroup } from "../backups/restored-keys.ts";
 import { type ClusterStatus, findMembership } from "../health/cluster-status.ts";
 import { isServing, type ListedBackup, type MemberIds } from "../machine-status.ts";

@@ -3,13 +3,13 @@
  * machine plans again before and after it freezes the others. Pure.
  */
 
+import { listVoters } from "#discovery-api/signed/members.ts";
 import type { Problem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { REPORTED_GENERATION_MAX, toGeneration } from "../lineage.ts";
 import { hasLeader } from "../machine-status.ts";
 import type { AnsweringMachine, MachineSurvey, SilentMember } from "../machine-survey.ts";
-import { listVoters } from "../members.ts";
 import type { Attempt } from "./attempt.ts";
 import { checkJoins, findWeakStart, type PlannedJoin } from "./check-joins.ts";
 import { chooseSource, describeConflict, findRival, type RecoveryCommand } from "./choose-source.ts";

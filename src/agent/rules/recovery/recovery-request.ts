@@ -1,4 +1,5 @@
 /** The options of `quorate recover` and `quorate restore`, and the order that the chosen machine receives. Pure. */
+import { formatTime } from "#lib/format-time.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { Reach } from "../backups/pieces.ts";
 import type { Contact } from "../contact.ts";
@@ -123,9 +124,4 @@ export function formatTarget({ time, revision }: RestoreTarget, flag: string): s
 /** The command that chooses the order's data again, even after more backups have been taken. */
 export function formatExactCommand({ request, backupTime, reach }: RecoveryOrder): string {
   return formatCommand({ ...request, time: backupTime ?? request.time, revision: reach?.revision });
-}
-
-/** Formats a time as `quorate backup` lists it, such as `2026-01-31T08:00:00Z`. */
-export function formatTime(time: number): string {
-  return new Date(time).toISOString().replace(/\.\d+/, "");
 }

@@ -1,8 +1,9 @@
 /** The data from which a new cluster could start, and how two such sources of one cluster compare. Pure. */
 
+import { listVoters } from "#discovery-api/signed/members.ts";
+import { comparePositions, type LogPosition } from "#etcd-api/peers/log-position.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { getReach, isLater } from "../backups/pieces.ts";
-import { comparePositions, type LogPosition } from "../lineage.ts";
 import {
   type DataStatus,
   isKeepingUp,
@@ -11,7 +12,6 @@ import {
   type MachineStatus,
 } from "../machine-status.ts";
 import { type AnsweringMachine, listData } from "../machine-survey.ts";
-import { listVoters } from "../members.ts";
 import type { SourceId } from "./recovery-request.ts";
 
 /**

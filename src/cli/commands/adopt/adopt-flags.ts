@@ -1,10 +1,10 @@
 /** The flags of `quorate adopt`. */
 
-import { locationFlag } from "#agent/backup/backup-flags.ts";
-import { ACCESS_FLAGS } from "#agent/member/cluster-access.ts";
+import { locationFlag } from "#backup/backup-flags.ts";
 import { AGENT_FLAGS, PEER_TLS_FLAGS } from "#cli/support/open-agents.ts";
 import { SERVICE_FLAGS, SETTING_FLAGS } from "#cli/support/service-flags.ts";
 import { DISCOVERY_TLS_FLAGS } from "#discovery-api/client/discovery-tls-flags.ts";
+import { ACCESS_FLAGS } from "#etcd-api/client/member-credentials.ts";
 import { boolean, type FlagValues, list, type MergedGroups, withoutVariable } from "#lib/flags/flags.ts";
 
 const { "insecure-transport": _, ...CREDENTIAL_FLAGS } = ACCESS_FLAGS;

@@ -2,11 +2,11 @@
 
 import { findLocalAgent } from "#agent/api/local-agent.ts";
 import { openMemberAccess } from "#agent/api/operator-access.ts";
-import { openClientAccess } from "#agent/member/cluster-access.ts";
 import { readCluster } from "#agent/member/read-cluster.ts";
 import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { type ConnectionOptions, MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { openClientAccess } from "#etcd-api/client/member-credentials.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import type { AdoptValues } from "./adopt-flags.ts";

@@ -1,7 +1,5 @@
 /** The first and the last step of replacing a secret: finding what the new token inherits, and `quorate adopt --finish`. */
 import { readHints } from "#agent/api/find-machines.ts";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { openStore } from "#agent/backup/backup-store.ts";
 import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
@@ -9,6 +7,8 @@ import { decideTakeover } from "#agent/rules/lineage.ts";
 import { BOTH_JOIN_URLS, type ClusterMembers } from "#agent/rules/machine-status.ts";
 import { deletePredecessor, type Predecessor } from "#agent/token/adopt-cluster.ts";
 import { formatSettings } from "#agent/token/report-cluster.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
+import { openStore } from "#backup/backup-store.ts";
 import { printNote } from "#cli/support/command.ts";
 import { openAgents } from "#cli/support/open-agents.ts";
 import { surveyAgents } from "#cli/support/survey-agents.ts";

@@ -1,12 +1,12 @@
 /** One look of `quorate token sync`: asks the client ports for their members, and then the members that those name. */
 
-import type { OperatorAccess } from "#agent/member/cluster-access.ts";
-import { fetchMemberList } from "#agent/member/read-cluster.ts";
 import { formatEndpoint, parseEndpoints } from "#discovery/rules/endpoint.ts";
 import type { SyncMember, SyncView } from "#discovery-api/messages/sync.ts";
 import { SYNC_VIEW, SYNC_VIEWS_MAX } from "#discovery-api/messages/sync-schemas.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import { fetchMemberList } from "#etcd-api/client/fetch-member-list.ts";
 import { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import type { OperatorAccess } from "#etcd-api/client/member-credentials.ts";
 import { getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { getErrorMessage, RefusedError } from "#lib/errors.ts";

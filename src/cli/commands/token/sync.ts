@@ -1,10 +1,14 @@
 /** `quorate token sync`: looks at a cluster for a service that cannot, and tells the service what the members say. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { ACCESS_FLAGS, type OperatorAccess, openOperatorAccess } from "#agent/member/cluster-access.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { SERVICE_FLAGS } from "#cli/support/service-flags.ts";
 import type { SyncRequest, SyncResult } from "#discovery-api/messages/sync.ts";
 import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
+import {
+  ACCESS_FLAGS,
+  type OperatorAccess,
+  openOperatorAccess,
+} from "#etcd-api/client/member-credentials.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, duration, list, text, withoutVariable, withVariablePrefix } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";

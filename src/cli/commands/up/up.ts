@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { sourceFlag } from "#agent/backup/backup-flags.ts";
+import { sourceFlag } from "#backup/backup-flags.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { withSubcommands } from "#cli/support/command-group.ts";
 import { JOIN_URL_FLAGS, resolveJoinUrl } from "#cli/support/open-signed-token.ts";

@@ -8,7 +8,6 @@ import {
   openMemberAccess,
 } from "#agent/api/operator-access.ts";
 import { classifyClientFailure } from "#agent/member/cluster-access.ts";
-import { isSecure } from "#agent/rules/contact.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
 import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { createTokenService, withRateLimitRetry } from "#discovery-api/client/http/token-service.ts";
@@ -16,6 +15,7 @@ import { findPreviousJoinUrl } from "#discovery-api/client/signed/find-join-url.
 import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import { checkClusterId } from "#etcd-api/client/check-cluster-id.ts";
+import { isSecure } from "#etcd-api/peers/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { CtlInvocation } from "../global-flags.ts";
 import {

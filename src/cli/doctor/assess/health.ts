@@ -1,12 +1,12 @@
 /** Has a running cluster judged by what its client URLs reveal, and reports what doctor could not see there. */
 
 import { create } from "@bufbuild/protobuf";
-import { formatMemberLabel, sharesUrl } from "#agent/rules/members.ts";
-import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/membership/join-record.ts";
 import type { ClusterFacts, MemberFacts } from "#discovery-api/health/facts.ts";
+import { JOIN_RECORD_KEY, type JoinRecord } from "#discovery-api/health/join-record.ts";
 import { judgeCluster, type Verdict } from "#discovery-api/health/judge-cluster.ts";
 import { LEADER_CHANGES_MIN, LEADER_CHANGES_PER_HOUR_MAX } from "#discovery-api/health/thresholds.ts";
 import { adviseOnWrongFounder } from "#discovery-api/messages/boot-advice.ts";
+import { formatMemberLabel, sharesUrl } from "#discovery-api/signed/members.ts";
 import { toNumber } from "#etcd-api/proto/codec.ts";
 import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { type Member, MemberSchema, type StatusResponse } from "#etcd-api/proto/gen/rpc_pb.ts";

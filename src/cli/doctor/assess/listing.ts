@@ -1,6 +1,6 @@
 /** Compares the members that a token lists with its running cluster. Pure. */
 
-import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/members.ts";
+import { formatMemberLabel, listVoters, sharesUrl } from "#discovery-api/signed/members.ts";
 import { REPORTED_URLS_MAX } from "#discovery-api/signed/messages.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";

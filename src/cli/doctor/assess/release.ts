@@ -1,8 +1,8 @@
 /** Finds settings that the member's release of etcd does not have. `quorate node` accepts those of all releases. */
 
-import { checkStoredVersion, type DataFormat } from "#agent/rules/membership/check-version.ts";
 import { MINTED_TOKEN } from "#discovery-api/messages/protocol.ts";
 import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { checkStoredVersion, type DataFormat } from "#etcd-core/cluster/check-version.ts";
 import { ETCD_PREFIX } from "#etcd-core/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
 import { catchRejection, RefusedError } from "#lib/errors.ts";

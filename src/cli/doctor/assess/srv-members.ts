@@ -2,7 +2,7 @@
  * Compares the members in DNS with the running cluster. etcd only reads the SRV records at its first start, so nothing
  * notices a difference until a new member exits with "member count is unequal".
  */
-import { formatMemberLabel } from "#agent/rules/members.ts";
+import { formatMemberLabel } from "#discovery-api/signed/members.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { withHexId } from "#etcd-api/proto/member-id.ts";
 import type { AddressResolver } from "#lib/resolver.ts";

@@ -11,11 +11,10 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { getAgentLockPath } from "#agent/member/data/data-location.ts";
 import { decodeContext } from "#etcd-api/peers/member-json.ts";
 import { decodeMetadata, type Metadata } from "#etcd-api/proto/metadata.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
-import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { getAgentLockPath, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { listSegments, readRecords, selectSegments } from "#etcd-core/wal/log-reader.ts";
 import { RecordType } from "#etcd-core/wal/record.ts";
 import { getErrorCode, getErrorMessage } from "#lib/errors.ts";

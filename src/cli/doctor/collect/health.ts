@@ -1,10 +1,10 @@
 /** Collects the status, members and metrics of a running cluster through its client URLs. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#agent/rules/membership/join-record.ts";
 import { identifyServer, type OtherServer } from "#cli/support/identify-server.ts";
 import type { ServerProbe } from "#cli/support/server-probe.ts";
 import type { ClockFacts } from "#discovery-api/health/facts.ts";
+import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#discovery-api/health/join-record.ts";
 import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";

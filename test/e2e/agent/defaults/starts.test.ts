@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
+import { createEncryptedFormat } from "#backup/backup-format.ts";
 import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { must } from "#lib/assert.ts";
 import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";

@@ -3,8 +3,8 @@ import { randomBytes } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
-import { openDestination } from "#agent/backup/backup-store.ts";
+import { createEncryptedFormat } from "#backup/backup-format.ts";
+import { openDestination } from "#backup/backup-store.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, startMember } from "#test/support/lab/etcd.ts";
@@ -12,7 +12,7 @@ import { withAgent, withAgentAndNode } from "#test/support/lab/fleet/under-join.
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { seaweedfs, startS3 } from "#test/support/lab/s3.ts";
-import { flood, serve, stubAwsVariables, trickle } from "#test/unit/agent/backup/s3/fake-aws.ts";
+import { flood, serve, stubAwsVariables, trickle } from "#test/unit/backup/s3/fake-aws.ts";
 
 const TOO_LONG = "the response is longer than 4194304 bytes";
 

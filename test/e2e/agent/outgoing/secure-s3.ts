@@ -6,7 +6,7 @@ import { makeAuthority } from "#test/support/lab/certificates.ts";
 import type { Finished, Lab } from "#test/support/lab/lab.ts";
 import { startS3 } from "#test/support/lab/s3.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { clearOutgoingVariables } from "#test/unit/agent/backup/s3/fake-aws.ts";
+import { clearOutgoingVariables } from "#test/unit/backup/s3/fake-aws.ts";
 
 export type Variables = Readonly<Record<string, string>>;
 

@@ -10,7 +10,7 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { startRecordingProxy } from "#test/support/recording-proxy.ts";
-import { NO_KEYS, serve } from "#test/unit/agent/backup/s3/fake-aws.ts";
+import { NO_KEYS, serve } from "#test/unit/backup/s3/fake-aws.ts";
 import { startSecureS3, type Variables } from "./secure-s3.ts";
 
 test("a bucket and a discovery service are trusted and proxied by the same variables", async (context) => {

@@ -2,13 +2,13 @@
 
 import { join } from "node:path";
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { PIECES_MEMORY_MIB, runBackupJob } from "#agent/backup/jobs/run-job.ts";
 import { readClusterHead } from "#agent/backup/save-snapshot.ts";
 import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import type { ChainProgress } from "#agent/rules/backups/pieces.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
 import { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";

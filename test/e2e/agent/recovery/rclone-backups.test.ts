@@ -12,20 +12,20 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, type TestContext, test, vi } from "vitest";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { openDestination } from "#agent/backup/backup-store.ts";
 import { getPiecesFolder } from "#agent/backup/pieces/piece-format.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
+import { openDestination } from "#backup/backup-store.ts";
 import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { etcd35, QUORATE, requireBoth, requireFound } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { Fleet } from "#test/support/lab/fleet/fleet.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { selectRows } from "#test/support/lab/matrix.ts";
-import { checkDestination } from "#test/unit/agent/backup/destination-contract.ts";
+import { checkDestination } from "#test/unit/backup/destination-contract.ts";
 import { azurite, openLocalRemote, type Remote, rclone, startAzurite, startSftp } from "./rclone-remotes.ts";
 
 const MIB = 1024 * 1024;
-const STORE_MODULE = join(import.meta.dirname, "../../../../src/agent/backup/backup-store.ts");
+const STORE_MODULE = join(import.meta.dirname, "../../../../src/backup/backup-store.ts");
 
 /** Starts a server, and gives this process the variables for it. */
 async function openRemote(

@@ -2,7 +2,7 @@
  * An agent never ends because its member has failed, and it never starts a version of etcd that would crash the other
  * members.
  */
-import { parseMinor } from "#agent/rules/membership/check-version.ts";
+import { parseMinor } from "#etcd-core/cluster/check-version.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Host } from "../host.ts";
 

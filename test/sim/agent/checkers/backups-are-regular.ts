@@ -3,9 +3,9 @@
  * cluster stores no pieces, a failed backup shows in the status, and a backup on request contains every earlier write.
  */
 
-import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
+import type { BackupInfo } from "#backup/backup-info.ts";
 import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
 import type { Backup } from "../backups.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";

@@ -4,8 +4,8 @@
  */
 
 import { SURVEY_VALID_MS } from "#agent/membership/replacement.ts";
-import { parseMinor } from "#agent/rules/membership/check-version.ts";
 import { getStallLimitMs } from "#agent/rules/membership/watch-learner.ts";
+import { parseMinor } from "#etcd-core/cluster/check-version.ts";
 import type { Cluster } from "../etcd/cluster.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 import { type Entry, listVoters } from "../etcd/log.ts";

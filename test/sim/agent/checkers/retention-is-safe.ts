@@ -2,8 +2,9 @@
  * Retention never removes a backup of another cluster that may still be running, a backup that a restore needs, or the
  * last backup. It keeps the chain of a backup that is recent, held or still being uploaded, and removes expired chains.
  */
-import type { PrunedBackups } from "#agent/rules/backups/pieces.ts";
+
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import type { PrunedBackups } from "#backup/retention.ts";
 import type { Backup } from "../backups.ts";
 import type { Cluster } from "../etcd/cluster.ts";
 import type { Host } from "../host.ts";

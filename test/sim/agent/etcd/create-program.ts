@@ -1,7 +1,7 @@
 /** Starts the simulated etcd: with its data, as a founder, or as a member that was added. */
 
 import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/machine.ts";
-import { parseMinor } from "#agent/rules/membership/check-version.ts";
+import { parseMinor } from "#etcd-core/cluster/check-version.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkNotTooNew } from "../checkers/agent-stays.ts";

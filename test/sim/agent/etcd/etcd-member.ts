@@ -1,8 +1,8 @@
 /** A running etcd. Elections and rounds of replication are atomic, but follow Raft's rules and each member's own list. */
 
 import type { MemberProcess } from "#agent/machine.ts";
-import { comparePositions } from "#agent/rules/lineage.ts";
 import type { MemberExit, MemberStatus } from "#agent/rules/machine-status.ts";
+import { comparePositions } from "#etcd-api/peers/log-position.ts";
 import { checkCommit } from "../checkers/acknowledged-is-kept.ts";
 import { HandOverChecker } from "../checkers/leader-hands-over.ts";
 import { checkKill } from "../checkers/no-report-stops.ts";

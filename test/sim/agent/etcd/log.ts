@@ -1,5 +1,5 @@
 /** All logs of a run form one tree of immutable entries, so a log is just its last entry. */
-import type { JoinRecord } from "#agent/rules/membership/join-record.ts";
+import type { JoinRecord } from "#discovery-api/health/join-record.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 
 /**

@@ -1,8 +1,8 @@
 /** A cluster takes its first backup at once, and so does each cluster that a recovery builds. */
 import { readdir } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { parseTimestamp } from "#agent/backup/backup-format.ts";
-import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
+import { parseTimestamp } from "#backup/backup-format.ts";
+import { formatTime } from "#lib/format-time.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 
 /** Waits until this generation has a backup, and returns its path. */

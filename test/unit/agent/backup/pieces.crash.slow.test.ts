@@ -1,9 +1,9 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { DirectoryDestination } from "#agent/backup/destination.ts";
 import { fetchBackup, listBackups, pruneBackups } from "#agent/backup/jobs/backup-jobs.ts";
-import { checkSnapshot } from "#agent/member/data/database-file.ts";
+import { checkSnapshot } from "#agent/member/data/scan-database.ts";
+import { DirectoryDestination } from "#backup/destination.ts";
 import { prepareOutput } from "#cli/support/prepare-output.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { createFolderStorage } from "#test/support/folder-storage.ts";

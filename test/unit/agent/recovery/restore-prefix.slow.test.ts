@@ -3,7 +3,6 @@
 import { readdirSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { backUpRunning } from "#agent/backup/jobs/backup-jobs.ts";
 import { runBackupJob, runJob } from "#agent/backup/jobs/run-job.ts";
 import { BackupPreviews } from "#agent/recovery/backup-previews.ts";
@@ -12,6 +11,7 @@ import type { AgentApi } from "#agent/rules/agent-api.ts";
 import type { ListedBackup, MemberStatus } from "#agent/rules/machine-status.ts";
 import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
 import { createAbortableClock } from "#agent/system/abort.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
 import { createUnavailableError } from "#etcd-api/client/etcd-error.ts";
 import { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";

@@ -2,11 +2,11 @@
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { fetchBackup, listBackups } from "#agent/backup/jobs/backup-jobs.ts";
 import { backUpStopped } from "#agent/backup/jobs/replay-jobs.ts";
-import { scanDatabase } from "#agent/member/data/database-file.ts";
+import { scanDatabase } from "#agent/member/data/scan-database.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { createWal, walExists } from "#etcd-core/wal/wal.ts";
 import { silentLogger } from "#lib/log/logger.ts";

@@ -3,10 +3,10 @@
 import { existsSync, readdirSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { createEncryptedFormat, deriveBackupKeys, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
-import { BackupStore, openDestination } from "#agent/backup/backup-store.ts";
-import { scanDatabase } from "#agent/member/data/database-file.ts";
-import { NO_CLUSTER } from "#agent/rules/backups/backup-info.ts";
+import { scanDatabase } from "#agent/member/data/scan-database.ts";
+import { createEncryptedFormat, deriveBackupKeys, PLAIN_FORMAT } from "#backup/backup-format.ts";
+import { NO_CLUSTER } from "#backup/backup-info.ts";
+import { BackupStore, openDestination } from "#backup/backup-store.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";

@@ -1,14 +1,15 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { DirectoryDestination } from "#agent/backup/destination.ts";
 import { fetchBackup } from "#agent/backup/jobs/backup-jobs.ts";
 import { encodeLeaseRecord, encodeRecord } from "#agent/backup/pieces/piece-format.ts";
-import { checkSnapshot, readDatabaseFile } from "#agent/member/data/database-file.ts";
+import { checkSnapshot } from "#agent/member/data/scan-database.ts";
 import { chooseListed, getAppliedPieces } from "#agent/rules/backups/restore-target.ts";
+import { DirectoryDestination } from "#backup/destination.ts";
 import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
+import { readDatabaseFile } from "#etcd-core/storage/database-file.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
 import {
   chooseListed,
@@ -10,9 +9,10 @@ import {
 } from "#agent/rules/backups/restore-target.ts";
 import { GENERATION_REVISIONS } from "#agent/rules/lineage.ts";
 import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { deriveBackupKeys } from "#backup/backup-format.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { must } from "#lib/assert.ts";
-import { MemoryDestination } from "../memory-destination.ts";
+import { MemoryDestination } from "#test/unit/backup/memory-destination.ts";
 import { encodeEvents, getArrival, KEYS, putEvent, START, StoredChains, toRecord } from "./stored-chain.ts";
 
 const LATEST = { time: "latest" } as const;

@@ -4,15 +4,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { readRecords } from "#agent/backup/pieces/piece-format.ts";
 import { ChainRecorder } from "#agent/backup/pieces/record-chain.ts";
-import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { ChainProgress } from "#agent/rules/backups/pieces.ts";
 import { createAbortableClock } from "#agent/system/abort.ts";
+import { BackupError } from "#backup/backup-error.ts";
 import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
 import { Lease, type WatchRequest, WatchResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { Code, messageTooLarge, RpcError } from "#etcd-api/proto/rpc-error.ts";
-import { collectBytes } from "../memory-destination.ts";
+import { collectBytes } from "#test/unit/backup/memory-destination.ts";
 import { encodeEvents, putEvent, START } from "./stored-chain.ts";
 
 const COMPACTED = encodeMessage(WatchResponseSchema, { canceled: true, compactRevision: 99n });

@@ -1,12 +1,12 @@
 /** Backups and pieces that a test writes by hand. */
 import { create } from "@bufbuild/protobuf";
-import { createEncryptedFormat, deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { BackupStore } from "#agent/backup/backup-store.ts";
-import type { Destination } from "#agent/backup/destination.ts";
 import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
 import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
-import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import { createEncryptedFormat, deriveBackupKeys } from "#backup/backup-format.ts";
+import type { BackupInfo } from "#backup/backup-info.ts";
+import { BackupStore } from "#backup/backup-store.ts";
+import type { Destination } from "#backup/destination.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import { type Event, Event_EventType, EventSchema, type KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";

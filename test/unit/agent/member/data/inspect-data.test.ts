@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { inspectData } from "#agent/member/data/inspect-data.ts";
 import { readData } from "#agent/member/data/read-data.ts";
-import { LEFT_KEY } from "#agent/rules/membership/join-record.ts";
+import { LEFT_KEY } from "#agent/rules/membership/cluster-keys.ts";
 import { AlarmRequest_AlarmAction, AlarmType } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { createDatabase, OLD_MEMBER, storeMember } from "#test/unit/agent/backup/jobs/stored-machine.ts";
 import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";

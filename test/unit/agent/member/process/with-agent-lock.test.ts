@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { getAgentFolder } from "#agent/member/data/data-location.ts";
 import { identifyProcess, recordMember, withAgentLock } from "#agent/member/process/orphan.ts";
+import { getAgentFolder } from "#etcd-core/data-dir/data-paths.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 

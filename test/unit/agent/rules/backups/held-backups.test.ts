@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import { holdBackup, listHeldBackups } from "#agent/rules/backups/retention.ts";
+import { holdBackup, listHeldBackups } from "#agent/rules/backups/held-backups.ts";
 
 const WEEK_MS = 7 * 86_400_000;
 

@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { listVoters, sharesUrl } from "#agent/rules/members.ts";
+import { getAlarmAdvice } from "#agent/rules/membership/cluster-keys.ts";
 import { decideJoin, type Newcomer } from "#agent/rules/membership/decide-join.ts";
-import { getAlarmAdvice } from "#agent/rules/membership/join-record.ts";
 import { type AssessedSurvey, assessSurvey, type Liveness } from "#agent/rules/membership/liveness.ts";
 import type { PeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
+import { listVoters, sharesUrl } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 
 type TimedSurvey = Parameters<typeof assessSurvey>[1];

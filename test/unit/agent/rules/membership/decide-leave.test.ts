@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { Departure, type ShrinkingCluster } from "#agent/membership/departure.ts";
 import { type Removal, shrinkCluster } from "#agent/membership/remove-members.ts";
+import { withLeft } from "#agent/rules/membership/cluster-keys.ts";
 import { decideLeave, type LeaderSurvey, type LeaveGoal } from "#agent/rules/membership/decide-leave.ts";
-import { withLeft } from "#agent/rules/membership/join-record.ts";
 import { createAbortableClock } from "#agent/system/abort.ts";
 
 /** Each word is a member's name. The marks are `*` leader, `-` unhealthy, `+` joining learner, `!` unhealthy joining learner and `?` other learner. */

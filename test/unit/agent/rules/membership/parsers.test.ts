@@ -1,7 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseJoinRecord, parseLeft, withLeft } from "#agent/rules/membership/join-record.ts";
+import { parseLeft, withLeft } from "#agent/rules/membership/cluster-keys.ts";
 import { parseMemberMetrics, toPeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
+import { parseJoinRecord } from "#discovery-api/health/join-record.ts";
 
 const METRICS = `etcd_network_peer_received_bytes_total{From="b"} 1.234567e+06
 etcd_network_peer_sent_failures_total{To="c"} 7

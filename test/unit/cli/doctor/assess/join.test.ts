@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import type { JoinRecord } from "#agent/rules/membership/join-record.ts";
 import { assessJoinProgress } from "#cli/doctor/assess/health.ts";
+import type { JoinRecord } from "#discovery-api/health/join-record.ts";
 import { MemberSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 
 const peerUrls = ["http://d:2380"];
