@@ -1,11 +1,9 @@
-/**
- * Encodes membership changes as etcd 3.4 and 3.5 do (raftpb.ConfChange and ConfChangeV2). gogo's proto2 encoding always
- * writes numbers, even 0, but omits an empty context. Pure.
- */
-import { Reader, Writer } from "#etcd-api/proto/wire.ts";
+/** Converts membership changes to and from the messages of raft.proto. Pure. */
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { ConfChangeSchema, ConfChangeV2Schema } from "#etcd-api/proto/gen/raft_pb.ts";
+import { RefusedError } from "#lib/errors.ts";
 import {
   type ConfChange,
-  type ConfChangeSingle,
   type ConfChangeTransition,
   type ConfChangeType,
   type ConfChangeV1,
@@ -21,25 +19,15 @@ const TRANSITIONS: readonly ConfChangeTransition[] = ["auto", "jointImplicit", "
 
 /** Encodes the data of a ConfChange (version 1) or ConfChangeV2 entry. */
 export function encodeConfChange(change: ConfChange): Uint8Array {
-  const writer = new Writer();
+  // etcd writes every number, even 0, but omits an empty context. The library writes the fields that are set.
+  const context = change.context.length > 0 && { context: change.context };
   if (change.version === 1) {
-    writer.uint64(1, change.id);
-    writer.uint(2, TYPES.indexOf(change.type));
-    writer.uint64(3, change.nodeId);
-    if (change.context.length > 0) writer.bytes(4, change.context);
-  } else {
-    writer.uint(1, TRANSITIONS.indexOf(change.transition));
-    for (const single of change.changes) writer.bytes(2, encodeSingle(single));
-    if (change.context.length > 0) writer.bytes(3, change.context);
+    const { id, type, nodeId } = change;
+    return encodeMessage(ConfChangeSchema, { id, type: toEnumNumber(TYPES, type), nodeId, ...context });
   }
-  return writer.finish();
-}
-
-function encodeSingle({ type, nodeId }: ConfChangeSingle): Uint8Array {
-  const writer = new Writer(13);
-  writer.uint(1, TYPES.indexOf(type));
-  writer.uint64(2, nodeId);
-  return writer.take();
+  const transition = toEnumNumber(TRANSITIONS, change.transition);
+  const changes = change.changes.map(({ type, nodeId }) => ({ type: toEnumNumber(TYPES, type), nodeId }));
+  return encodeMessage(ConfChangeV2Schema, { transition, changes, ...context });
 }
 
 /**
@@ -47,19 +35,8 @@ function encodeSingle({ type, nodeId }: ConfChangeSingle): Uint8Array {
  * @throws RefusedError malformed_message
  */
 export function decodeConfChangeV1(data: Uint8Array): ConfChangeV1 {
-  const reader = new Reader(data, "membership change");
-  let id = 0n;
-  let type: ConfChangeType = "addNode";
-  let nodeId = 0n;
-  let context: Uint8Array = new Uint8Array(0);
-  while (reader.next()) {
-    if (reader.field === 1) id = reader.uint64();
-    else if (reader.field === 2) type = readEnum(TYPES, reader);
-    else if (reader.field === 3) nodeId = reader.uint64();
-    else if (reader.field === 4) context = reader.bytes().slice();
-    else reader.skip();
-  }
-  return { version: 1, id, type, nodeId, context };
+  const { id, type, nodeId, context } = decodeMessage(ConfChangeSchema, data);
+  return { version: 1, id, type: toEnumName(TYPES, type), nodeId, context: context.slice() };
 }
 
 /**
@@ -67,33 +44,15 @@ export function decodeConfChangeV1(data: Uint8Array): ConfChangeV1 {
  * @throws RefusedError malformed_message
  */
 export function decodeConfChangeV2(data: Uint8Array): ConfChangeV2 {
-  const reader = new Reader(data, "membership change");
-  let transition: ConfChangeTransition = "auto";
-  const changes: ConfChangeSingle[] = [];
-  let context: Uint8Array = new Uint8Array(0);
-  while (reader.next()) {
-    if (reader.field === 1) transition = readEnum(TRANSITIONS, reader);
-    else if (reader.field === 2) changes.push(decodeSingle(reader.message("membership change")));
-    else if (reader.field === 3) context = reader.bytes().slice();
-    else reader.skip();
-  }
-  return confChangeV2(changes, transition, context);
+  const { transition, changes, context } = decodeMessage(ConfChangeV2Schema, data);
+  const singles = changes.map(({ type, nodeId }) => ({ type: toEnumName(TYPES, type), nodeId }));
+  return confChangeV2(singles, toEnumName(TRANSITIONS, transition), context.slice());
 }
 
-function decodeSingle(reader: Reader): ConfChangeSingle {
-  let type: ConfChangeType = "addNode";
-  let nodeId = 0n;
-  while (reader.next()) {
-    if (reader.field === 1) type = readEnum(TYPES, reader);
-    else if (reader.field === 2) nodeId = reader.uint64();
-    else reader.skip();
-  }
-  return { type, nodeId };
-}
+const toEnumNumber = <T>(names: readonly T[], name: T): bigint => BigInt(names.indexOf(name));
 
-function readEnum<T>(names: readonly T[], reader: Reader): T {
-  const number = reader.uint64();
+function toEnumName<T>(names: readonly T[], number: bigint): T {
   const name = names[Number(number)];
-  if (name === undefined) throw reader.createError(`field ${reader.field} has the unknown value ${number}`);
-  return name;
+  if (name !== undefined) return name;
+  throw new RefusedError("malformed_message", `malformed membership change: unknown value ${number}`);
 }

@@ -1,7 +1,7 @@
 /**
  * The values that Raft members exchange and store: messages, entries, hard states and snapshots. Pure.
  *
- * Field names and numbers follow etcd's `raftpb/raft.proto`, so they map directly to the wire format. A message always
+ * Field names and numbers follow `src/etcd-api/proto/raft.proto`, so they map directly to the wire format. A message always
  * has every field, with zero for absent ones. Having a single object shape keeps the hot path fast.
  */
 

@@ -1,24 +1,26 @@
 /**
- * Encodes messages, entries, hard states and snapshots byte for byte as etcd 3.4 and 3.5 do. Pure.
+ * Encodes messages and entries byte for byte as etcd does. raft.proto defines them, but they are written by hand,
+ * because every write passes through them on each member (docs/internals/libraries.md). Pure.
  *
  * gogo's proto2 encoding always writes numbers, even 0, but omits empty bytes. Absent fields read as 0. Decoders reject
- * terms and indexes beyond 2^53, and return views of their input, not copies. Source: etcd `raft/raftpb/raft.proto`.
+ * terms and indexes beyond 2^53, and return views of their input, not copies.
  */
 
 import { getVarintSize, getVarintSize64, Reader, Writer } from "#etcd-api/proto/wire.ts";
 import { assert } from "#lib/assert.ts";
-import { type ConfState, EMPTY_CONF_STATE } from "./conf.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
+import { EMPTY_CONF_STATE } from "./conf.ts";
 import {
   type Entry,
   EntryType,
   entrySize,
-  type HardState,
   type Message,
   MessageType,
   NO_BYTES,
   raftMessage,
   type Snapshot,
 } from "./message.ts";
+import { decodeSnapshot, encodeSnapshot, snapshotSize } from "./state-codec.ts";
 
 /** The highest type that etcd 3.4 and 3.5 know. Higher types are never sent. */
 const LAST_TYPE = MessageType.preVoteResp;
@@ -27,8 +29,6 @@ const LAST_TYPE = MessageType.preVoteResp;
 const isMessageType = (type: number): type is MessageType => type <= LAST_TYPE;
 
 const isEntryType = (type: number): type is EntryType => type <= EntryType.confChangeV2;
-
-// Entry: 1 Type, 2 Term, 3 Index, 4 Data
 
 export function encodeEntry(entry: Entry): Uint8Array {
   const writer = new Writer(entrySize(entry));
@@ -78,145 +78,8 @@ function readEntry(reader: Reader): Entry {
   return { type, term, index, data };
 }
 
-// HardState: 1 term, 2 vote, 3 commit
-
-export function encodeHardState({ term, vote, commit }: HardState): Uint8Array {
-  const writer = new Writer(33);
-  writer.uint(1, term);
-  writer.uint64(2, vote);
-  writer.uint(3, commit);
-  return writer.take();
-}
-
-/** @throws RefusedError malformed_message */
-export function decodeHardState(bytes: Uint8Array): HardState {
-  const reader = new Reader(bytes, "hard state");
-  let term = 0;
-  let vote = 0n;
-  let commit = 0;
-  while (reader.next()) {
-    if (reader.field === 1) term = reader.uint();
-    else if (reader.field === 2) vote = reader.uint64();
-    else if (reader.field === 3) commit = reader.uint();
-    else reader.skip();
-  }
-  return { term, vote, commit };
-}
-
-// ConfState: 1 voters, 2 learners, 3 voters_outgoing, 4 learners_next (all repeated, not packed), 5 auto_leave
-
-export function encodeConfState(state: ConfState): Uint8Array {
-  const writer = new Writer(confStateSize(state));
-  writeConfState(writer, state);
-  return writer.take();
-}
-
-function writeConfState(writer: Writer, state: ConfState): void {
-  for (const id of state.voters) writer.uint64(1, id);
-  for (const id of state.learners) writer.uint64(2, id);
-  for (const id of state.votersOutgoing) writer.uint64(3, id);
-  for (const id of state.learnersNext) writer.uint64(4, id);
-  writer.bool(5, state.autoLeave);
-}
-
-function confStateSize(state: ConfState): number {
-  let size = 2;
-  for (const ids of [state.voters, state.learners, state.votersOutgoing, state.learnersNext])
-    for (const id of ids) size += 1 + getVarintSize64(id);
-  return size;
-}
-
-/** @throws RefusedError malformed_message */
-export function decodeConfState(bytes: Uint8Array): ConfState {
-  return readConfState(new Reader(bytes, "configuration"));
-}
-
-function readConfState(reader: Reader): ConfState {
-  const voters: bigint[] = [];
-  const learners: bigint[] = [];
-  const votersOutgoing: bigint[] = [];
-  const learnersNext: bigint[] = [];
-  let autoLeave = false;
-  while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        voters.push(reader.uint64());
-        break;
-      case 2:
-        learners.push(reader.uint64());
-        break;
-      case 3:
-        votersOutgoing.push(reader.uint64());
-        break;
-      case 4:
-        learnersNext.push(reader.uint64());
-        break;
-      case 5:
-        autoLeave = reader.bool();
-        break;
-      default:
-        reader.skip();
-    }
-  }
-  return { voters, votersOutgoing, learners, learnersNext, autoLeave };
-}
-
-// Snapshot: 1 data, 2 metadata{1 conf_state, 2 index, 3 term}
-
-export function encodeSnapshot(snapshot: Snapshot): Uint8Array {
-  const writer = new Writer(snapshotSize(snapshot));
-  writeSnapshot(writer, snapshot);
-  return writer.take();
-}
-
-function writeSnapshot(writer: Writer, snapshot: Snapshot): void {
-  if (snapshot.data.length > 0) writer.bytes(1, snapshot.data);
-  writer.head(2, snapshotMetadataSize(snapshot));
-  writer.head(1, confStateSize(snapshot.confState));
-  writeConfState(writer, snapshot.confState);
-  writer.uint(2, snapshot.index);
-  writer.uint(3, snapshot.term);
-}
-
-function snapshotMetadataSize({ confState, index, term }: Snapshot): number {
-  return delimitedSize(confStateSize(confState)) + 1 + getVarintSize(index) + 1 + getVarintSize(term);
-}
-
-function snapshotSize(snapshot: Snapshot): number {
-  const data = snapshot.data.length === 0 ? 0 : delimitedSize(snapshot.data.length);
-  return data + delimitedSize(snapshotMetadataSize(snapshot));
-}
-
 /** The size of a length-delimited field, including its tag and length. */
 const delimitedSize = (length: number): number => 1 + getVarintSize(length) + length;
-
-/** @throws RefusedError malformed_message */
-export function decodeSnapshot(bytes: Uint8Array): Snapshot {
-  return readSnapshot(new Reader(bytes, "snapshot"));
-}
-
-function readSnapshot(reader: Reader): Snapshot {
-  let data: Uint8Array = NO_BYTES;
-  let metadata = new Reader(NO_BYTES, "snapshot");
-  while (reader.next()) {
-    if (reader.field === 1) data = reader.bytes();
-    else if (reader.field === 2) metadata = reader.message("snapshot's metadata");
-    else reader.skip();
-  }
-  let confState = new Reader(NO_BYTES, "configuration");
-  let index = 0;
-  let term = 0;
-  while (metadata.next()) {
-    if (metadata.field === 1) confState = metadata.message("configuration");
-    else if (metadata.field === 2) index = metadata.uint();
-    else if (metadata.field === 3) term = metadata.uint();
-    else metadata.skip();
-  }
-  return { index, term, confState: readConfState(confState), data };
-}
-
-// Message: 1 type, 2 to, 3 from, 4 term, 5 logTerm, 6 index, 7 entries, 8 commit, 9 snapshot, 10 reject,
-// 11 rejectHint, 12 context
 
 /** The empty snapshot that a message without one carries. */
 const NO_SNAPSHOT = encodeSnapshot({ index: 0, term: 0, confState: EMPTY_CONF_STATE, data: NO_BYTES });
@@ -253,11 +116,7 @@ export function writeMessage(writer: Writer, m: Message): void {
     writeEntry(writer, entry);
   }
   writer.uint(8, m.commit);
-  if (m.snapshot === undefined) writer.bytes(9, NO_SNAPSHOT);
-  else {
-    writer.head(9, snapshotSize(m.snapshot));
-    writeSnapshot(writer, m.snapshot);
-  }
+  writer.bytes(9, m.snapshot === undefined ? NO_SNAPSHOT : encodeSnapshot(m.snapshot));
   writer.bool(10, m.reject);
   writer.uint(11, m.rejectHint);
   if (m.context.length > 0) writer.bytes(12, m.context);
@@ -278,7 +137,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
   let index = 0;
   const entries: Entry[] = [];
   let commit = 0;
-  let snapshot: Snapshot | undefined;
+  let snapshot = NO_SNAPSHOT;
   let reject = false;
   let rejectHint = 0;
   let context: Uint8Array = NO_BYTES;
@@ -312,7 +171,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
         commit = reader.uint();
         break;
       case 9:
-        snapshot = readSnapshot(reader.message("snapshot"));
+        snapshot = reader.bytes();
         break;
       case 10:
         reject = reader.bool();
@@ -332,10 +191,16 @@ export function decodeMessage(bytes: Uint8Array): Message {
     index,
     entries,
     commit,
-    // Every message carries a snapshot. Index 0 marks it as empty (etcd `raft.IsEmptySnap`).
-    snapshot: snapshot?.index === 0 ? undefined : snapshot,
+    snapshot: decodeUnlessEmpty(snapshot),
     reject,
     rejectHint,
     context,
   });
+}
+
+/** Every message carries a snapshot. Index 0 marks it as empty (etcd `raft.IsEmptySnap`). */
+function decodeUnlessEmpty(bytes: Uint8Array): Snapshot | undefined {
+  if (compareBytes(bytes, NO_SNAPSHOT) === 0) return undefined;
+  const snapshot = decodeSnapshot(bytes);
+  return snapshot.index === 0 ? undefined : snapshot;
 }

@@ -14,6 +14,7 @@ import {
 } from "@bufbuild/protobuf";
 import { configureTextEncoding } from "@bufbuild/protobuf/wire";
 import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { Reader } from "./wire.ts";
 
 // Go's strings may hold any bytes, and etcd logs and stores them unchanged, for example in a user's name.
@@ -60,6 +61,12 @@ export function decodeMessage<S extends DescMessage>(
 /** Converts a revision, a count or a size. It clamps to the safe integers, so that the result can be encoded again. */
 export function toNumber(value: bigint): number {
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, Number(value)));
+}
+
+/** Converts a term, an index or a checksum, which must be exact. @throws RefusedError malformed_message */
+export function toExactNumber(value: bigint): number {
+  if (value <= Number.MAX_SAFE_INTEGER) return Number(value);
+  throw new RefusedError("malformed_message", `malformed message: the number ${value} is beyond 2^53`);
 }
 
 /**

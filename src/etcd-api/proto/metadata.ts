@@ -1,5 +1,6 @@
-/** The member and cluster ids at the start of each WAL file (etcdserverpb.Metadata, proto2). Pure. */
-import { Reader, Writer } from "./wire.ts";
+/** The member and cluster ids at the start of each WAL file. Pure. */
+import { decodeMessage, encodeMessage } from "./codec.ts";
+import { MetadataSchema } from "./gen/disk_pb.ts";
 
 export interface Metadata {
   readonly nodeId: bigint;
@@ -7,21 +8,11 @@ export interface Metadata {
 }
 
 export function encodeMetadata({ nodeId, clusterId }: Metadata): Uint8Array {
-  const writer = new Writer(22);
-  writer.uint64(1, nodeId);
-  writer.uint64(2, clusterId);
-  return writer.finish();
+  return encodeMessage(MetadataSchema, { nodeId, clusterId });
 }
 
 /** @throws RefusedError malformed_message */
 export function decodeMetadata(bytes: Uint8Array): Metadata {
-  const reader = new Reader(bytes, "metadata");
-  let nodeId = 0n;
-  let clusterId = 0n;
-  while (reader.next()) {
-    if (reader.field === 1) nodeId = reader.uint64();
-    else if (reader.field === 2) clusterId = reader.uint64();
-    else reader.skip();
-  }
+  const { nodeId, clusterId } = decodeMessage(MetadataSchema, bytes);
   return { nodeId, clusterId };
 }

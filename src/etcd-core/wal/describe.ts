@@ -11,7 +11,8 @@ import { toPrintable } from "#lib/terminal/printable.ts";
 import { type ConfChange, describeConfig } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
+import { decodeEntry } from "#raft/raftpb.ts";
+import { decodeHardState } from "#raft/state-codec.ts";
 import { decodeMark, RecordType, type WalRecord } from "./record.ts";
 
 export const ENTRY_KINDS = ["conf", "empty", "v2", "v3", "unreadable"] as const;

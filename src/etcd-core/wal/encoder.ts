@@ -2,7 +2,8 @@
 import { crc32c } from "@node-rs/crc32";
 import { Writer } from "#etcd-api/proto/wire.ts";
 import type { Entry, HardState } from "#raft/message.ts";
-import { encodeHardState, writeEntry } from "#raft/raftpb.ts";
+import { writeEntry } from "#raft/raftpb.ts";
+import { encodeHardState } from "#raft/state-codec.ts";
 import { computePadding, WAL_FRAME_HEAD_BYTES, writeFrameHead } from "./frame.ts";
 import type { SnapshotMark } from "./interfaces.ts";
 import { encodeMark, RecordType } from "./record.ts";

@@ -1,7 +1,9 @@
-/** Codecs for WAL records (walpb.Record) and snapshot marks (walpb.Snapshot). Pure. */
+/** Converts WAL records and snapshot marks to and from the messages of disk.proto. encoder.ts writes the records. Pure. */
 
-import { Reader, Writer } from "#etcd-api/proto/wire.ts";
-import { decodeConfState, encodeConfState } from "#raft/raftpb.ts";
+import { decodeMessage, encodeMessage, toExactNumber } from "#etcd-api/proto/codec.ts";
+import { SnapshotMarkSchema, WalRecordSchema } from "#etcd-api/proto/gen/disk_pb.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { toConfState, toConfStateMessage } from "#raft/state-codec.ts";
 import type { SnapshotMark } from "./interfaces.ts";
 
 /** Wire numbers of a record's type (etcd `wal.go`). */
@@ -21,40 +23,28 @@ export interface WalRecord {
 
 /** @throws RefusedError malformed_message */
 export function decodeRecord(bytes: Uint8Array): WalRecord {
-  const reader = new Reader(bytes, "record");
-  let type = 0;
-  let crc = 0;
-  let data: Uint8Array = new Uint8Array(0);
-  while (reader.next()) {
-    if (reader.field === 1) type = reader.uint();
-    else if (reader.field === 2) crc = reader.uint();
-    else if (reader.field === 3) data = reader.bytes();
-    else reader.skip();
-  }
-  if (!isRecordType(type)) throw reader.createError(`unknown type ${type}`);
-  return { type, crc, data };
+  const record = decodeMessage(WalRecordSchema, bytes);
+  const type = toExactNumber(record.type);
+  if (!isRecordType(type))
+    throw new RefusedError("malformed_message", `malformed record: unknown type ${type}`);
+  return { type, crc: toExactNumber(record.crc), data: record.data };
 }
 
 /** Encodes a snapshot mark. etcd 3.5 requires `confState` for every index above 0. */
 export function encodeMark({ index, term, confState }: SnapshotMark): Uint8Array {
-  const writer = new Writer();
-  writer.uint(1, index);
-  writer.uint(2, term);
-  if (confState !== undefined) writer.bytes(3, encodeConfState(confState));
-  return writer.finish();
+  return encodeMessage(SnapshotMarkSchema, {
+    index: BigInt(index),
+    term: BigInt(term),
+    confState: confState && toConfStateMessage(confState),
+  });
 }
 
 /** @throws RefusedError malformed_message */
 export function decodeMark(bytes: Uint8Array): SnapshotMark {
-  const reader = new Reader(bytes, "snapshot mark");
-  let index = 0;
-  let term = 0;
-  let confState: Uint8Array | undefined;
-  while (reader.next()) {
-    if (reader.field === 1) index = reader.uint();
-    else if (reader.field === 2) term = reader.uint();
-    else if (reader.field === 3) confState = reader.bytes();
-    else reader.skip();
-  }
-  return { index, term, confState: confState === undefined ? undefined : decodeConfState(confState) };
+  const { index, term, confState } = decodeMessage(SnapshotMarkSchema, bytes);
+  return {
+    index: toExactNumber(index),
+    term: toExactNumber(term),
+    confState: confState && toConfState(confState),
+  };
 }

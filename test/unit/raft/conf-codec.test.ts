@@ -95,7 +95,7 @@ describe("decoding a malformed configuration change", () => {
     ["a truncated field", "2205aa", "it ends within a field"],
     ["an oversized field length", "22ffffffffffffffffff01", "it ends within a field"],
     ["an unterminated varint", "08ffffffffffffffffffff", "more than ten bytes"],
-    ["an unknown change type", "1004", "field 2 has the unknown value 4"],
+    ["an unknown change type", "1004", "unknown value 4"],
     ["an id that is not a number", "1a0105", "field 3 is not a number"],
     ["a context that is not bytes", "2005", "field 4 is not bytes"],
     ["a protobuf group", "0b0c", "unknown wire type 3"],

@@ -1,7 +1,9 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import * as library from "#etcd-api/proto/codec.ts";
+import { ConfStateSchema, EntrySchema, MessageSchema } from "#etcd-api/proto/gen/raft_pb.ts";
 import { InvariantError, RefusedError } from "#lib/errors.ts";
-import type { ConfState } from "#raft/conf.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "#raft/conf.ts";
 import {
   EMPTY_HARD_STATE,
   type Entry,
@@ -12,19 +14,14 @@ import {
   raftMessage,
   type Snapshot,
 } from "#raft/message.ts";
+import { decodeEntry, decodeMessage, encodeEntry, encodeMessage, messageSize } from "#raft/raftpb.ts";
 import {
-  decodeConfState,
-  decodeEntry,
   decodeHardState,
-  decodeMessage,
   decodeSnapshot,
-  encodeConfState,
-  encodeEntry,
   encodeHardState,
-  encodeMessage,
   encodeSnapshot,
-  messageSize,
-} from "#raft/raftpb.ts";
+  toConfStateMessage,
+} from "#raft/state-codec.ts";
 
 const hex = (data: Uint8Array): string => Buffer.from(data).toString("hex");
 /** Removes the spaces that separate the parts of a hex string. */
@@ -92,7 +89,8 @@ describe("encoding matches etcd's bytes", () => {
 
   test("for a ConfState, with one field per id", () => {
     const state = { voters: [1n, 300n], votersOutgoing: [4n], learners: [2n], learnersNext: [5n] };
-    expect(hex(encodeConfState({ ...state, autoLeave: true }))).toBe(
+    const message = toConfStateMessage({ ...state, autoLeave: true });
+    expect(hex(library.encodeMessage(ConfStateSchema, message))).toBe(
       "0801 08ac02 1002 1804 2005 2801".replaceAll(" ", ""),
     );
   });
@@ -133,11 +131,10 @@ describe("the Raft codec", () => {
     );
   });
 
-  test("round-trips hard states, ConfStates and snapshots", () => {
+  test("round-trips hard states and snapshots", () => {
     fc.assert(
       fc.property(safe, uint64, safe, snapshot, (term, vote, commit, given) => {
         expect(decodeHardState(encodeHardState({ term, vote, commit }))).toEqual({ term, vote, commit });
-        expect(decodeConfState(encodeConfState(given.confState))).toEqual(given.confState);
         expect(decodeSnapshot(encodeSnapshot(given))).toEqual(given);
       }),
     );
@@ -154,6 +151,55 @@ describe("the Raft codec", () => {
   });
 });
 
+/** With the round trips above, the same bytes also mean that our decoders read what the library writes. */
+describe("the library writes the same bytes from raft.proto", () => {
+  const SEEDED = { seed: 1, numRuns: 500 };
+  const toEntryMessage = (given: Entry) => ({
+    type: BigInt(given.type),
+    term: BigInt(given.term),
+    index: BigInt(given.index),
+    ...(given.data.length > 0 && { data: given.data }),
+  });
+
+  test("for entries", () => {
+    fc.assert(
+      fc.property(entry, (given) => {
+        expect(hex(encodeEntry(given))).toBe(hex(library.encodeMessage(EntrySchema, toEntryMessage(given))));
+      }),
+      SEEDED,
+    );
+  });
+
+  test("for messages", () => {
+    fc.assert(
+      fc.property(anyMessage, (given) => {
+        const carried = given.snapshot ?? { index: 0, term: 0, confState: EMPTY_CONF_STATE, data: bytes("") };
+        const metadata = {
+          confState: toConfStateMessage(carried.confState),
+          index: BigInt(carried.index),
+          term: BigInt(carried.term),
+        };
+        const expected = library.encodeMessage(MessageSchema, {
+          type: BigInt(given.type),
+          to: given.to,
+          from: given.from,
+          term: BigInt(given.term),
+          logTerm: BigInt(given.logTerm),
+          index: BigInt(given.index),
+          entries: given.entries.map(toEntryMessage),
+          commit: BigInt(given.commit),
+          snapshot: { ...(carried.data.length > 0 && { data: carried.data }), metadata },
+          reject: given.reject,
+          rejectHint: BigInt(given.rejectHint),
+          ...(given.context.length > 0 && { context: given.context }),
+        });
+        expect(hex(encodeMessage(given))).toBe(hex(expected));
+      }),
+      SEEDED,
+    );
+  });
+});
+
 describe("invalid input", () => {
   test.each([
     ["a local message type", () => decodeMessage(bytes("0813")), "unknown type 19"],
@@ -161,6 +207,17 @@ describe("invalid input", () => {
     ["an index beyond 2^53", () => decodeEntry(bytes("188080808080808010")), "field 3 is beyond 2^53"],
     ["a term beyond 2^53", () => decodeMessage(bytes("20ffffffffffffffffff01")), "field 4 is beyond"],
     ["a message with an invalid entry", () => decodeMessage(bytes("3a020803")), "malformed entry"],
+    ["a commit index beyond 2^53", () => decodeHardState(bytes("188080808080808010")), "is beyond 2^53"],
+    [
+      "a snapshot's index beyond 2^53",
+      () => decodeSnapshot(bytes("1209 108080808080808010")),
+      "is beyond 2^53",
+    ],
+    [
+      "a message with an invalid snapshot",
+      () => decodeMessage(bytes("4a04 1203 1001")),
+      "ends within a field",
+    ],
     ["snapshot metadata of the wrong wire type", () => decodeSnapshot(bytes("1005")), "field 2 is not bytes"],
   ])("decoding rejects %s", (_, read, reason) => {
     expect(read).toThrow(RefusedError);

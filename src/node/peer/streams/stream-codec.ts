@@ -1,5 +1,6 @@
 /** The shared parts of the two stream encodings (etcd `rafthttp/{message,msgappv2_codec}.go`). Pure. */
 
+import { MessageSchema, SnapshotSchema } from "#etcd-api/proto/gen/raft_pb.ts";
 import { Reader, type Writer } from "#etcd-api/proto/wire.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { type Message, MessageType, NONE, raftMessage } from "#raft/message.ts";
@@ -52,11 +53,9 @@ export function decodeBounded(bytes: Uint8Array): Message {
   return decodeMessage(bytes);
 }
 
-/** Field numbers of raftpb.Message, raftpb.Snapshot and raftpb.SnapshotMetadata. */
-const ENTRIES_FIELD = 7;
-const SNAPSHOT_FIELD = 9;
-const METADATA_FIELD = 2;
-const CONF_STATE_FIELD = 1;
+const ENTRIES_FIELD = MessageSchema.field.entries.number;
+const SNAPSHOT_FIELD = MessageSchema.field.snapshot.number;
+const METADATA_FIELD = SnapshotSchema.field.metadata.number;
 
 function checkShape(m: Reader): void {
   let entries = 0;
@@ -71,19 +70,15 @@ function checkShape(m: Reader): void {
   }
 }
 
+/** The decoder merges repeated metadata into one configuration, so their sizes count together. */
 function checkSnapshot(snapshot: Reader): void {
+  let bytes = 0;
   while (snapshot.next()) {
-    if (snapshot.field !== METADATA_FIELD) {
-      snapshot.skip();
-      continue;
-    }
-    const metadata = snapshot.message("snapshot metadata");
-    while (metadata.next()) {
-      if (metadata.field !== CONF_STATE_FIELD) metadata.skip();
-      else if (metadata.bytes().length > CONF_STATE_BYTES_MAX)
-        throw malformedStreamError(`a configuration of more than ${CONF_STATE_BYTES_MAX} bytes`);
-    }
+    if (snapshot.field === METADATA_FIELD) bytes += snapshot.bytes().length;
+    else snapshot.skip();
   }
+  if (bytes > CONF_STATE_BYTES_MAX)
+    throw malformedStreamError(`a configuration of more than ${CONF_STATE_BYTES_MAX} bytes`);
 }
 
 const uint64Bytes = new Uint8Array(8);

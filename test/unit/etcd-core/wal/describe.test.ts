@@ -5,7 +5,8 @@ import { encodeMark, RecordType } from "#etcd-core/wal/record.ts";
 import { confChangeV1, confChangeV2 } from "#raft/conf.ts";
 import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import { encodeEntry, encodeHardState } from "#raft/raftpb.ts";
+import { encodeEntry } from "#raft/raftpb.ts";
+import { encodeHardState } from "#raft/state-codec.ts";
 import { request } from "#test/unit/etcd-api/proto/support/requests.ts";
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "hex"));

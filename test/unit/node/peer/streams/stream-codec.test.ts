@@ -1,12 +1,15 @@
 import { expect, test } from "vitest";
+import { Writer } from "#etcd-api/proto/wire.ts";
 import {
   decodeBounded,
   ENTRIES_MAX,
   isLinkHeartbeat,
   LINK_HEARTBEAT,
 } from "#node/peer/streams/stream-codec.ts";
+import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { type Entry, MessageType, NO_BYTES, raftMessage } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
+import { encodeSnapshot } from "#raft/state-codec.ts";
 
 const entry: Entry = { type: 0, term: 0, index: 0, data: NO_BYTES };
 const encodeAppend = (count: number): Uint8Array =>
@@ -37,6 +40,14 @@ test("decodeBounded rejects a snapshot with an oversized configuration", () => {
   expect(() => decodeBounded(encodeSnapshotMessage(40_000))).toThrow(
     "a configuration of more than 65536 bytes",
   );
+});
+
+test("decodeBounded rejects an oversized configuration that is spread over repeated fields", () => {
+  const confState = { ...EMPTY_CONF_STATE, voters: Array.from({ length: 1000 }, () => 1n) };
+  const part = encodeSnapshot({ index: 1, term: 1, confState, data: NO_BYTES });
+  const message = new Writer();
+  message.bytes(9, Buffer.concat(Array.from({ length: 40 }, () => part)));
+  expect(() => decodeBounded(message.take())).toThrow("a configuration of more than 65536 bytes");
 });
 
 test("only a heartbeat without sender and recipient is a link heartbeat", () => {
