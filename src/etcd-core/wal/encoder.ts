@@ -1,6 +1,7 @@
 /** Encodes WAL records into frames, chained by their checksum. Pure. */
 import { crc32c } from "@node-rs/crc32";
 import { Writer } from "#etcd-api/proto/wire.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import type { Entry, HardState } from "#raft/message.ts";
 import { writeEntry } from "#raft/raftpb.ts";
 import { encodeHardState } from "#raft/state-codec.ts";
@@ -8,8 +9,6 @@ import { computePadding, WAL_FRAME_HEAD_BYTES, writeFrameHead } from "./frame.ts
 import type { SnapshotMark } from "./interfaces.ts";
 import { encodeMark, RecordType } from "./record.ts";
 
-/** The maximum overhead of a record: type, checksum, and the tag and length of the data. */
-const RECORD_HEAD_BYTES = 2 + 6 + 11;
 /** A buffer that has grown beyond this size is not reused for the next batch. */
 const KEPT_BYTES = 4 * 1024 * 1024;
 const FIRST_BYTES = 64 * 1024;
@@ -22,6 +21,7 @@ export class RecordEncoder {
   #other = new Uint8Array(FIRST_BYTES);
   #length = 0;
   readonly #entryWriter = new Writer(1024);
+  readonly #headWriter = new Writer();
 
   /** @param crc The running checksum, 0 for a new log. */
   constructor(crc: number) {
@@ -35,11 +35,7 @@ export class RecordEncoder {
 
   /** Writes a segment header: the running checksum, the metadata and the current hard state. */
   writeHead(metadata: Uint8Array, state: HardState | undefined): void {
-    this.#reserve(WAL_FRAME_HEAD_BYTES + RECORD_HEAD_BYTES);
-    const start = this.#length;
-    this.#length += WAL_FRAME_HEAD_BYTES;
-    this.#writeRecordHead(RecordType.crc);
-    this.#closeFrame(start);
+    this.#writeRecord(RecordType.crc, EMPTY_BYTES);
     this.#writeRecord(RecordType.metadata, metadata);
     if (state !== undefined) this.writeState(state);
   }
@@ -66,43 +62,22 @@ export class RecordEncoder {
     return taken;
   }
 
+  /** Writes disk.proto's WalRecord by hand, because every entry has one (docs/internals/libraries.md). */
   #writeRecord(type: RecordType, data: Uint8Array): void {
     this.#crc = crc32c(data, this.#crc);
-    this.#reserve(WAL_FRAME_HEAD_BYTES + RECORD_HEAD_BYTES + data.length + WAL_FRAME_HEAD_BYTES);
-    const start = this.#length;
-    this.#length += WAL_FRAME_HEAD_BYTES;
-    this.#writeRecordHead(type);
-    this.#bytes[this.#length++] = 0x1a;
-    this.#writeVarint(data.length);
-    this.#bytes.set(data, this.#length);
-    this.#length += data.length;
-    this.#closeFrame(start);
-  }
-
-  #writeRecordHead(type: RecordType): void {
-    this.#bytes[this.#length++] = 0x08;
-    this.#bytes[this.#length++] = type;
-    this.#bytes[this.#length++] = 0x10;
-    this.#writeVarint(this.#crc);
-  }
-
-  /** Ends the frame that began at `start`. */
-  #closeFrame(start: number): void {
-    const recordBytes = this.#length - start - WAL_FRAME_HEAD_BYTES;
-    writeFrameHead(this.#bytes, start, recordBytes);
-    const padding = computePadding(recordBytes);
-    this.#bytes.fill(0, this.#length, this.#length + padding);
-    this.#length += padding;
-  }
-
-  /** The value must be below 2^32. */
-  #writeVarint(value: number): void {
-    let rest = value;
-    while (rest >= 0x80) {
-      this.#bytes[this.#length++] = (rest & 0x7f) | 0x80;
-      rest >>>= 7;
-    }
-    this.#bytes[this.#length++] = rest;
+    this.#headWriter.uint(1, type);
+    this.#headWriter.uint(2, this.#crc);
+    if (type !== RecordType.crc) this.#headWriter.head(3, data.length);
+    const head = this.#headWriter.view();
+    const recordBytes = head.length + data.length;
+    const frameBytes = WAL_FRAME_HEAD_BYTES + recordBytes + computePadding(recordBytes);
+    this.#reserve(frameBytes);
+    const headAt = this.#length + WAL_FRAME_HEAD_BYTES;
+    writeFrameHead(this.#bytes, this.#length, recordBytes);
+    this.#bytes.set(head, headAt);
+    this.#bytes.set(data, headAt + head.length);
+    this.#length += frameBytes;
+    this.#bytes.fill(0, headAt + recordBytes, this.#length);
   }
 
   #reserve(more: number): void {
