@@ -5,8 +5,12 @@ import { listPureFiles } from "./pure-files.ts";
 import { root, runTool } from "./tools.ts";
 
 const PURE_CONFIG = ".cache/tsconfig.pure.json";
-/** A hash depends on nothing but its input, so it is the one part of Node that a pure file may use. */
-const PURE_TYPES = `declare module "node:crypto" {
+/** Hashes and conversions of bytes depend on nothing but their input, so they are the parts of Node that a pure file may use. */
+const PURE_TYPES = `/// <reference path="../node_modules/@types/node/buffer.d.ts" />
+/// <reference path="../node_modules/@types/node/buffer.buffer.d.ts" />
+declare const TextEncoder: new () => { encode(text: string): Uint8Array<ArrayBuffer> };
+declare const TextDecoder: new (label: string, options: object) => { decode(bytes: Uint8Array): string };
+declare module "node:crypto" {
   export function hash(algorithm: string, data: string): string;
   export function createHash(algorithm: string): { update(data: string | Uint8Array): { digest(encoding: "hex"): string } };
 }`;

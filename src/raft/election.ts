@@ -1,5 +1,6 @@
 /** Starts elections and grants votes (paper, 5.2 and 5.4.1; thesis 3.10, 6.2, 9.6). Pure. */
 import { assert } from "#lib/assert.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { formatMessageType, hex } from "./describe.ts";
 import { EntryType, type Message, MessageType, NO_BYTES, NONE, raftMessage } from "./message.ts";
 import type { Raft } from "./raft.ts";
@@ -8,7 +9,7 @@ import type { Raft } from "./raft.ts";
 export type CampaignKind = "preElection" | "election" | "transfer";
 
 /** The context of votes for a transfer, as etcd writes it: `CampaignTransfer` in ASCII. */
-const TRANSFER_CONTEXT = Uint8Array.from("CampaignTransfer", (letter) => letter.charCodeAt(0));
+const TRANSFER_CONTEXT = utf8Encode("CampaignTransfer");
 
 /** Starts an election if this member is allowed to. The name is etcd-io/raft's. */
 export function hup(raft: Raft, kind: CampaignKind): void {

@@ -8,7 +8,6 @@
 
 import { getVarintSize, getVarintSize64, Reader, Writer } from "#etcd-api/proto/wire.ts";
 import { assert } from "#lib/assert.ts";
-import { compareBytes } from "#lib/bytes/bytes.ts";
 import { EMPTY_CONF_STATE } from "./conf.ts";
 import {
   type Entry,
@@ -200,7 +199,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
 
 /** Every message carries a snapshot. Index 0 marks it as empty (etcd `raft.IsEmptySnap`). */
 function decodeUnlessEmpty(bytes: Uint8Array): Snapshot | undefined {
-  if (compareBytes(bytes, NO_SNAPSHOT) === 0) return undefined;
+  if (Buffer.compare(bytes, NO_SNAPSHOT) === 0) return undefined;
   const snapshot = decodeSnapshot(bytes);
   return snapshot.index === 0 ? undefined : snapshot;
 }

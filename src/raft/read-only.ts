@@ -4,6 +4,8 @@
  * Reads are numbered on arrival. A heartbeat carries the newest number, and a response confirms all reads up to it. So
  * any number of reads share one round.
  */
+
+import { encodeUint64 } from "#lib/bytes/bytes.ts";
 import type { ConfState } from "./conf.ts";
 import { type Message, NO_BYTES, type NodeId } from "./message.ts";
 import { jointCommitted } from "./quorum.ts";
@@ -31,9 +33,7 @@ export class ReadOnly {
   /** Returns the heartbeat context that confirms all waiting reads. It is empty if no read waits. */
   heartbeatContext(): Uint8Array {
     if (this.#waiting.length === 0) return NO_BYTES;
-    const context = new Uint8Array(8);
-    new DataView(context.buffer).setBigUint64(0, BigInt(this.#confirmed + this.#waiting.length));
-    return context;
+    return encodeUint64(BigInt(this.#confirmed + this.#waiting.length));
   }
 
   /** Records that a member responded to a heartbeat with this context. A context in another format is ignored. */

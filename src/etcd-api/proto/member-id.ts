@@ -4,6 +4,7 @@
  * Source: etcd `server/etcdserver/api/membership/{member,cluster}.go` (computeMemberId, genID). Pure.
  */
 import { createHash } from "node:crypto";
+import { encodeUint64 } from "#lib/bytes/bytes.ts";
 import { sortCopy } from "#lib/sort-copy.ts";
 
 const ID_BYTES = 8;
@@ -30,11 +31,8 @@ export function computeMemberId(
  * bytes.
  */
 export function computeClusterId(memberIds: readonly bigint[]): bigint {
-  const bytes = new Uint8Array(memberIds.length * ID_BYTES);
-  const view = new DataView(bytes.buffer);
   const ascending = memberIds.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0));
-  for (const [at, id] of ascending.entries()) view.setBigUint64(at * ID_BYTES, id);
-  return hashToId(bytes);
+  return hashToId(Buffer.concat(ascending.map(encodeUint64)));
 }
 
 /** An id as etcd writes it everywhere: lower-case hex without leading zeros. */

@@ -2,7 +2,6 @@
  * Reads the buckets of a bbolt file that is not being written. Files may come from other members, so every offset and
  * length is validated, and an error names the damaged page. Pure.
  */
-import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import {
@@ -118,8 +117,8 @@ export class BboltDatabase {
     for (let depth = 0; depth < DEPTH_MAX; depth += 1) {
       const elements = [...this.#readElements(page)];
       if (page.head.flag === PageFlag.leaf)
-        return elements.find((element) => compareBytes(element.key, key) === 0);
-      const below = elements.findLast((element) => compareBytes(element.key, key) <= 0);
+        return elements.find((element) => Buffer.compare(element.key, key) === 0);
+      const below = elements.findLast((element) => Buffer.compare(element.key, key) <= 0);
       if (below === undefined) return undefined;
       page = this.#readPage(below.child);
     }
@@ -147,7 +146,7 @@ export class BboltDatabase {
       elementBytes += element.key.length + element.value.length;
       if (Math.max(pageBytes, elementBytes) > this.size)
         throw this.#damageError(page.id, "its contents overlap");
-      if (last !== undefined && compareBytes(element.key, last) <= 0)
+      if (last !== undefined && Buffer.compare(element.key, last) <= 0)
         throw this.#damageError(page.id, "its keys are not in order");
       if (page.head.flag === PageFlag.leaf) {
         last = element.key;

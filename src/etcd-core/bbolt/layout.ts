@@ -4,7 +4,6 @@
  */
 
 import { assert } from "#lib/assert.ts";
-import { compareBytes } from "#lib/bytes/bytes.ts";
 import { ELEMENT_BYTES, KEY_BYTES_MAX, PAGE_HEAD_BYTES, VALUE_BYTES_MAX } from "./format.ts";
 
 export const PAGE_SIZE = 4096;
@@ -96,7 +95,7 @@ function checkElement(key: Uint8Array, valueBytes: number, last: Uint8Array | un
     () => `a value may have at most ${VALUE_BYTES_MAX} bytes: ${valueBytes}`,
   );
   assert(
-    last === undefined || compareBytes(last, key) < 0,
+    last === undefined || Buffer.compare(last, key) < 0,
     () => `keys must be unique and in byte order: ${key.join(" ")}`,
   );
 }

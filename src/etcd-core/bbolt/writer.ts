@@ -4,7 +4,6 @@
  */
 
 import { assert } from "#lib/assert.ts";
-import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import {
   BUCKET_ELEMENT,
@@ -69,7 +68,7 @@ export function layOutFile(buckets: readonly BboltBucket[], txid = 1): BboltFile
   let next = 2;
   const sorted = buckets
     .map((bucket) => ({ bucket, name: utf8Encode(bucket.name) }))
-    .toSorted((a, b) => compareBytes(a.name, b.name));
+    .toSorted((a, b) => Buffer.compare(a.name, b.name));
   for (const { bucket, name } of sorted) {
     const plan = planBucket(name, bucket, next);
     next = plan.tree?.end ?? next;

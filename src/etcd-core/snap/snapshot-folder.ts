@@ -6,6 +6,7 @@
 import { readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "pino";
+import { toPlainBytes } from "#lib/bytes/bytes.ts";
 import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
@@ -180,7 +181,7 @@ export class SnapshotFolder {
     const path = join(this.#directory, name);
     try {
       const bytes = await readFile(path);
-      return decodeSnapFile(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
+      return decodeSnapFile(toPlainBytes(bytes));
     } catch (error) {
       if (!(error instanceof RefusedError)) throw openError(path, error);
       const broken = `${path}.broken`;

@@ -6,7 +6,6 @@
 
 import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
-import { compareBytes } from "#lib/bytes/bytes.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { BboltDatabase } from "../bbolt/database.ts";
@@ -60,7 +59,7 @@ export function buildRestoredBuckets(from: BboltDatabase, options: RestoreOption
   };
   const names = new Set([...from.listBuckets(), ...BUCKETS, "key"]);
   return [...names].map((name) => {
-    const items = replaced[name]?.toSorted((a, b) => compareBytes(a.key, b.key));
+    const items = replaced[name]?.toSorted((a, b) => Buffer.compare(a.key, b.key));
     if (items !== undefined) return { name, items: () => items };
     if (name === "key") return { name, items: () => readRevisionsWithBump(from, options) };
     return { name, items: () => from.items(name) };

@@ -1,15 +1,17 @@
-/** Equivalents of `Buffer.compare` and `Buffer.concat`, for modules that compile without Node. Pure. */
+/** Plain byte arrays. Unlike a `Buffer`, a new one never shares a block of Node's pool, and its `slice` copies. Pure. */
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
-/** Returns a negative number if `a` sorts first. A prefix sorts before the longer array. */
-export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const length = Math.min(a.length, b.length);
-  for (let at = 0; at < length; at += 1) {
-    const difference = (a[at] ?? 0) - (b[at] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return a.length - b.length;
+/** Returns a view of the same bytes, for the pure cores, which expect `slice` to copy. */
+export function toPlainBytes({ buffer, byteOffset, length }: Buffer): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, length);
+}
+
+/** Returns the lowest 64 bits of a number as eight bytes, big-endian. */
+export function encodeUint64(value: bigint): Uint8Array {
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setBigUint64(0, value);
+  return bytes;
 }
 
 /** Joins the parts into one array. If there is only one part, it is returned without a copy. */

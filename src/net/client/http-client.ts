@@ -5,12 +5,13 @@
 
 import type { ClientRequest, OutgoingHttpHeaders } from "node:http";
 import { readBody } from "#lib/bytes/body-buffer.ts";
+import { toPlainBytes } from "#lib/bytes/bytes.ts";
 import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { describeNetworkFailure } from "./describe-network-failure.ts";
 import type { DialOptions } from "./dial.ts";
 import { parseDialTarget } from "./dial-target.ts";
-import { type ConnectionPool, finishRequest, startRequest, toPlainBytes } from "./http-request.ts";
+import { type ConnectionPool, finishRequest, startRequest } from "./http-request.ts";
 
 export interface RequestContent {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";

@@ -150,11 +150,3 @@ export function finishRequest(request: ClientRequest, body?: Uint8Array | string
   });
   return waitForResponse(request);
 }
-
-/**
- * Returns a plain Uint8Array view of the same bytes. The pure cores expect `slice` to copy, and `Buffer.slice` does
- * not.
- */
-export function toPlainBytes({ buffer, byteOffset, length }: Buffer): Uint8Array {
-  return new Uint8Array(buffer, byteOffset, length);
-}

@@ -2,8 +2,8 @@
 
 import type { IncomingMessage } from "node:http";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
+import { toPlainBytes } from "#lib/bytes/bytes.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import { toPlainBytes } from "#net/client/http-request.ts";
 
 /** The other side stopped sending, or sends more than is allowed. */
 export class BodyError extends Error {

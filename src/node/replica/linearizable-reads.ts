@@ -2,6 +2,8 @@
  * Batches linearizable reads (ReadIndex, thesis 6.4). Reads that arrive during one round share the next round. Pure.
  * Source: etcd `server/etcdserver/v3_server.go` (linearizableReadLoop).
  */
+
+import { encodeUint64 } from "#lib/bytes/bytes.ts";
 import { NONE } from "#raft/message.ts";
 import type { ReadState } from "#raft/raft.ts";
 import type { RawNode } from "#raft/raw-node.ts";
@@ -39,7 +41,7 @@ export class LinearizableReads {
     const { id, sentAt } = this.#round;
     if (core.raft.leader === NONE || (sentAt !== undefined && now - sentAt < RETRY_MS)) return;
     this.#round = { ...this.#round, sentAt: now };
-    core.readIndex(encodeReadContext(id));
+    core.readIndex(encodeUint64(id));
   }
 
   /** Abandons the current round after a leader change. Returns its tickets, which the caller must fail. */
@@ -72,12 +74,6 @@ export class LinearizableReads {
       this.#round = { ...this.#round, tickets: this.#round.tickets.filter(isPending) };
     }
   }
-}
-
-function encodeReadContext(id: bigint): Uint8Array {
-  const bytes = new Uint8Array(CONTEXT_BYTES);
-  new DataView(bytes.buffer).setBigUint64(0, id);
-  return bytes;
 }
 
 /** Returns the round's id, or undefined if the context is malformed. */

@@ -11,7 +11,6 @@ import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { toNumber } from "#etcd-api/proto/codec.ts";
 import type { KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
 import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
-import { compareBytes } from "#lib/bytes/bytes.ts";
 import { EnvironmentError, hasCode, toProblem } from "#lib/errors.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { type KeyRow, KeyTable } from "./key-table.ts";
@@ -47,7 +46,7 @@ export function compareKeys(input: MemberJobInput): Promise<KeySummary> {
 function compareKey({ value }: KeyRow, current: KeyValue | undefined): KeyState {
   if (current === undefined) return "missing";
   if (current.lease !== 0n) return "leased";
-  return compareBytes(current.value, value) === 0 ? "equal" : "changed";
+  return Buffer.compare(current.value, value) === 0 ? "equal" : "changed";
 }
 
 /** Writes some more keys, each only if it is still as the comparison has found it. @throws EnvironmentError not_restored */

@@ -17,7 +17,6 @@ import {
   SCHEDULED_COMPACTION,
 } from "#etcd-core/storage/revision-key.ts";
 import { withHash } from "#etcd-core/storage/snapshot-file.ts";
-import { compareBytes } from "#lib/bytes/bytes.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
@@ -230,5 +229,5 @@ function listLeases(
     key.writeBigInt64BE(id);
     return { key, value };
   });
-  return { items: items.toSorted((a, b) => compareBytes(a.key, b.key)), guessedLeases };
+  return { items: items.toSorted((a, b) => Buffer.compare(a.key, b.key)), guessedLeases };
 }

@@ -8,7 +8,6 @@ import { readFileConsistentIndex } from "#etcd-core/storage/consistent-index.ts"
 import { readDatabaseFile } from "#etcd-core/storage/database-file.ts";
 import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#etcd-core/storage/revision-key.ts";
 import { checkSnapshotHash } from "#etcd-core/storage/snapshot-file.ts";
-import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 
 export interface DatabaseScan {
@@ -35,7 +34,7 @@ export function scanDatabase(path: string): DatabaseScan {
     for (const stored of file.revisions()) {
       revision = Math.max(revision, stored.main);
       const { key, value } = decodeMessage(KeyValueSchema, stored.value);
-      if (compareBytes(key, LEFT) === 0) left = utf8Decode(value);
+      if (Buffer.compare(key, LEFT) === 0) left = utf8Decode(value);
     }
     return { index: readFileConsistentIndex(file), revision, leftIds: parseLeft(left) };
   });

@@ -3,7 +3,6 @@
  * stays the same until the HPACK table changes. Pure.
  */
 
-import { compareBytes } from "#lib/bytes/bytes.ts";
 import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "#lib/bytes/fnv.ts";
 import { ORDINARY_HEAD_BYTES } from "#net/server/header-size.ts";
 import { parseRequestHead, type RequestHead } from "../request-head.ts";
@@ -39,7 +38,7 @@ export class HeadCache {
     const slot = isShort ? computeSlot(block) : 0;
     if (isShort) {
       const cached = this.#slots[slot];
-      if (cached !== undefined && compareBytes(cached.block, block) === 0) return cached.head;
+      if (cached !== undefined && Buffer.compare(cached.block, block) === 0) return cached.head;
     }
     const { generation } = this.#decoder;
     const headers = this.#decoder.decode(block);

@@ -1,4 +1,7 @@
 /** A member's state of one lease. Pure. Source: etcd `server/lease/lessor.go` (Lease). */
+
+import { encodeUint64 } from "#lib/bytes/bytes.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { HeapItem } from "#lib/heap.ts";
 
 /** A reading of a monotonic clock. */
@@ -36,10 +39,5 @@ export class Lease implements HeapItem {
 
 /** The key in the bucket `lease`: the id as eight big-endian bytes. */
 export function toLeaseKey(id: bigint): string {
-  const high = Number(BigInt.asUintN(32, id >> 32n));
-  const low = Number(BigInt.asUintN(32, id));
-  let key = "";
-  for (const half of [high, low])
-    for (let shift = 24; shift >= 0; shift -= 8) key += String.fromCharCode((half >>> shift) & 0xff);
-  return key;
+  return decodeLatin1(encodeUint64(id));
 }

@@ -7,7 +7,7 @@ import { create } from "@bufbuild/protobuf";
 import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import { type Compare, Compare_CompareResult, Compare_CompareTarget } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#etcd-api/proto/key-range.ts";
-import { compareBytes, EMPTY_BYTES } from "#lib/bytes/bytes.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
 import type { KeyHistory, RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
@@ -72,7 +72,7 @@ function compareTarget({ target, targetUnion: operand }: Compare, kv: KeyValue):
     case Compare_CompareTarget.MOD:
       return Number(kv.modRevision - (operand.case === "modRevision" ? operand.value : 0n));
     case Compare_CompareTarget.VALUE:
-      return compareBytes(kv.value, operand.case === "value" ? operand.value : EMPTY_BYTES);
+      return Buffer.compare(kv.value, operand.case === "value" ? operand.value : EMPTY_BYTES);
     case Compare_CompareTarget.LEASE:
       return Number(kv.lease - (operand.case === "lease" ? operand.value : 0n));
     default:

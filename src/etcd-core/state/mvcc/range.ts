@@ -15,7 +15,7 @@ import {
 import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { getVarintSize } from "#etcd-api/proto/wire.ts";
-import { compareBytes, EMPTY_BYTES } from "#lib/bytes/bytes.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { STEP_BYTES, type StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
@@ -233,7 +233,7 @@ function sortPositions(
     const b = ranks[right] ?? 0;
     if (typeof a === "number" || typeof b === "number") return sign * (Number(a) - Number(b));
     meter.add(Math.min(a.length, b.length));
-    return sign * compareBytes(a, b);
+    return sign * Buffer.compare(a, b);
   };
   return sortInSteps(
     ranks.map((_, at) => at),

@@ -5,11 +5,12 @@
 
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { formatId } from "#etcd-api/proto/member-id.ts";
+import { toPlainBytes } from "#lib/bytes/bytes.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
-import { toPlainBytes, waitForResponse } from "#net/client/http-request.ts";
+import { waitForResponse } from "#net/client/http-request.ts";
 import type { Message } from "#raft/message.ts";
 import { createDebouncedLog, type DebouncedLog } from "../debounced-log.ts";
 import { type PeerLink } from "../peer-link.ts";

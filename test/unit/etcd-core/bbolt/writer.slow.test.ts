@@ -2,7 +2,6 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { layOutTree } from "#etcd-core/bbolt/layout.ts";
 import type { BboltItem } from "#etcd-core/bbolt/writer.ts";
-import { compareBytes } from "#lib/bytes/bytes.ts";
 import { InvariantError } from "#lib/errors.ts";
 import { bucket, encodeDatabase, readBuckets, withReader } from "./support/databases.ts";
 
@@ -55,7 +54,7 @@ describe("a bbolt file round-trips", () => {
           const unique = new Map(list.map((each) => [hex(each)[0], each]));
           return bucket(
             `b${i}`,
-            [...unique.values()].toSorted((a, b) => compareBytes(a.key, b.key)),
+            [...unique.values()].toSorted((a, b) => Buffer.compare(a.key, b.key)),
           );
         });
         const expected = Object.fromEntries(buckets.map((each) => [each.name, [...each.items()].map(hex)]));
