@@ -5,6 +5,11 @@ export function joinHostPort(host: string, port: number | string): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
+/** Returns `::1` for `[::1]`. Any other host stays as it is. */
+export function withoutBrackets(host: string): string {
+  return host.replace(/^\[(.*)\]$/, "$1");
+}
+
 /** Returns `10.0.0.1` for `::ffff:10.0.0.1`, which is how a listener for both families reports an IPv4 address. */
 export function unmapIpv4(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.\d+\.\d+\.\d+$)/i, "");

@@ -1,5 +1,6 @@
 /** Says whether a host means the machine of whoever uses it. Pure. */
 import ipaddr from "ipaddr.js";
+import { withoutBrackets } from "./host-port.ts";
 
 /**
  * Recognizes every spelling, such as `LOCALHOST`, `etcd.localhost` (RFC 6761) or `[::ffff:127.0.0.1]`. Other names are
@@ -10,7 +11,7 @@ function classifyHost(host: string): "loopback" | "wildcard" | undefined {
   // Look at the text first, because ipaddr.js is slow to reject a name, and this runs for each request.
   if (!host.includes(":") && !/^(?:127|0)(?:\.\d+){3}$/.test(host))
     return /(?:^|\.)localhost\.?$/i.test(host) ? "loopback" : undefined;
-  const text = host.replace(/^\[(.*)\]$/, "$1");
+  const text = withoutBrackets(host);
   if (!ipaddr.isValid(text)) return undefined;
   const address = ipaddr.process(text);
   if (address.range() === "loopback") return "loopback";

@@ -4,6 +4,7 @@
  * Source of codes and messages: etcd server/etcdserver/api/v2error/error.go.
  */
 import type { ErrorCode } from "#lib/error-codes.ts";
+import { escapeUnit } from "#lib/terminal/printable.ts";
 import { REJECTION_STATUSES } from "../service/rejection-statuses.ts";
 
 export const DISCOVERY_V2_ERRORS = {
@@ -109,7 +110,7 @@ export function buildWarningHeader(warnings: readonly string[]): Readonly<Record
   const text = warnings
     .join("; ")
     .slice(0, WARNING_LENGTH_MAX)
-    .replaceAll(/[^\x20-\x7e]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+    .replaceAll(/[^\x20-\x7e]/g, escapeUnit);
   return { "X-Quorate-Warning": text.slice(0, WARNING_LENGTH_MAX) };
 }
 

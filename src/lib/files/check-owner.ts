@@ -1,9 +1,10 @@
 /** Explains data that belongs to another user, as it does after root has restored or copied it. */
 import { closeSync, mkdtempSync, openSync, readdirSync, realpathSync, rmdirSync, statSync } from "node:fs";
 import { userInfo } from "node:os";
-import { join, resolve, sep } from "node:path";
+import { basename, join, resolve, sep } from "node:path";
 import { EnvironmentError, getErrorCode } from "../errors.ts";
 import { quoteForShell } from "../quote-for-shell.ts";
+import { listFilesWithSuffix } from "./list-files-with-suffix.ts";
 
 /**
  * Checks that this process can use the paths that belong to another user. It tries each one, because groups, ACLs and
@@ -24,12 +25,8 @@ export function checkOwnerForWriting(root: string): void {
 
 /** Lists the paths in a folder whose names match. A folder that cannot be read has none. */
 export function listMatchingPaths(folder: string, pattern: RegExp): readonly string[] {
-  try {
-    const names = readdirSync(folder).filter((name) => pattern.test(name));
-    return names.toSorted().map((name) => join(folder, name));
-  } catch {
-    return [];
-  }
+  const paths = listFilesWithSuffix("", folder).toSorted();
+  return paths.filter((path) => pattern.test(basename(path)));
 }
 
 function tryAccess(root: string, path: string, use: (isFolder: boolean) => unknown): void {

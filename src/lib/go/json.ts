@@ -1,5 +1,6 @@
 /** Strings and times as Go's `encoding/json` writes them. Pure. */
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
+import { escapeUnit } from "../terminal/printable.ts";
 
 /** The characters that need escaping. Go also escapes `<`, `>`, `&`, U+2028 and U+2029. */
 // oxlint-disable-next-line no-control-regex -- these are the characters that have to be escaped
@@ -27,8 +28,7 @@ export function toGoJsonString(text: string): string {
   return `"${whole.length < LONG_TEXT ? whole.replace(ESCAPED, escapeCharacter) : escapeLong(whole)}"`;
 }
 
-const escapeCharacter = (c: string): string =>
-  SHORT[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`;
+const escapeCharacter = (c: string): string => SHORT[c] ?? escapeUnit(c);
 
 /** From this length on, a callback for each escaped character could block the event loop. */
 const LONG_TEXT = 16_384;

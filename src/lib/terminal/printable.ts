@@ -1,4 +1,5 @@
 /** Makes text from another machine safe to print on a terminal. Pure. */
+import { toPaddedHex } from "../bytes/padded-hex.ts";
 
 /** Controls (C0, DEL, C1), invisible formatting such as bidi overrides, line separators and lone surrogates. */
 const UNSAFE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
@@ -10,6 +11,7 @@ export function toPrintable(text: string): string {
   );
 }
 
-function escapeUnit(unit: string): string {
-  return `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+/** Returns JSON's `\uXXXX` for one UTF-16 code unit. */
+export function escapeUnit(unit: string): string {
+  return `\\u${toPaddedHex(unit.charCodeAt(0), 4)}`;
 }

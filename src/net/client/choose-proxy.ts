@@ -5,10 +5,9 @@
 
 import { isIP } from "node:net";
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
+import type { Environment } from "#lib/flags/parse.ts";
 import { Networks } from "#lib/networks.ts";
 import type { DialTarget } from "./dial-target.ts";
-
-export type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
  * Selects the proxy for an HTTP request to a bucket, a CA or a discovery service. docs/reference/outgoing-requests.md

@@ -1,5 +1,5 @@
 /** The address to connect to for a URL. Source: etcd `client/pkg/types/urls.go`. */
-import { joinHostPort } from "#lib/host-port.ts";
+import { joinHostPort, withoutBrackets } from "#lib/host-port.ts";
 import { decodeZone, withoutZone } from "#lib/ipv6-zone.ts";
 import { getSocketHost, ZonedUrl } from "./zoned-url.ts";
 
@@ -78,7 +78,7 @@ export function parseGrpcTarget(endpoint: string, isSecure: boolean): DialTarget
   return {
     text: `${secure ? "https" : "http"}://${address}`,
     secure,
-    host: decodeZone(host.replace(/^\[(.*)\]$/, "$1")),
+    host: decodeZone(withoutBrackets(host)),
     port: Number(port),
     socketPath,
   };

@@ -4,11 +4,12 @@
  */
 
 import { getErrorCode } from "#lib/errors.ts";
+import type { Environment } from "#lib/flags/parse.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { readPemFile } from "../pki/pem-file.ts";
 import type { TlsFiles } from "../pki/tls.ts";
 import { chooseTrust } from "../pki/trust.ts";
-import { chooseProxy, type Environment } from "./choose-proxy.ts";
+import { chooseProxy } from "./choose-proxy.ts";
 import { buildBasicAuthHeader, type DialOptions } from "./dial.ts";
 import { type DialTarget, toDialTarget } from "./dial-target.ts";
 import { HandshakeAllowance } from "./handshake-allowance.ts";

@@ -1,4 +1,5 @@
 /** A URL whose IPv6 host may have a zone. The standard class rejects zones, so this class keeps the zone separately. */
+import { withoutBrackets } from "#lib/host-port.ts";
 
 const ZONE = /^(\w+:\/\/\[[\da-f:.]+)%25([\w.-]+)(?=\])/i;
 
@@ -27,6 +28,6 @@ export class ZonedUrl extends URL {
 
 /** The host as sockets take it: without brackets, with its zone. */
 export function getSocketHost(url: URL): string {
-  const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
+  const host = withoutBrackets(url.hostname);
   return url instanceof ZonedUrl && url.zone !== "" ? `${host}%${url.zone}` : host;
 }

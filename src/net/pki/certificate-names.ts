@@ -2,6 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { UsageError } from "#lib/errors.ts";
+import { withoutBrackets } from "#lib/host-port.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import { toLegacyCertificate } from "#lib/node-tls.ts";
 
@@ -14,7 +15,7 @@ import { toLegacyCertificate } from "#lib/node-tls.ts";
  * @param host A name or an IP address. An IPv6 address may be in brackets.
  */
 export function matchesHost(certificate: X509Certificate, host: string): boolean {
-  const bare = host.startsWith("[") && host.endsWith("]") ? host.slice(1, -1) : host;
+  const bare = withoutBrackets(host);
   if (isIP(bare) !== 0) return certificate.checkIP(withoutZone(bare)) !== undefined;
   // OpenSSL's own check would reject an absolute name, `*.internal`, and a wildcard for a name with an underscore.
   const name = bare.toLowerCase().replace(/\.$/, "");
@@ -96,5 +97,6 @@ export function createNameCheck({
   };
 }
 
-const formatGoList = (names: readonly string[]): string =>
+/** Formats names like Go's `%q`. */
+export const formatGoList = (names: readonly string[]): string =>
   `[${names.map((name) => JSON.stringify(name)).join(" ")}]`;

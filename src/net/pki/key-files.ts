@@ -20,17 +20,16 @@ export const CERTIFICATE_MODE = 0o644;
  * @throws RefusedError file_exists; EnvironmentError certificate_unwritable
  */
 export function writeNewFile(path: string, content: string | Uint8Array, mode: number): void {
-  try {
-    changeFolder(path, (pinned) => {
+  changeFolder(path, (pinned) => {
+    try {
       writeFileSync(pinned, content, { mode, flag: "wx", flush: true });
-      syncPath(dirname(pinned));
-    });
-  } catch (error) {
-    // EEXIST can also mean that the folder is a file.
-    if (getErrorCode(error) === "EEXIST")
-      checkFileAbsent(path, "choose another --name, or remove the file", error);
-    throw unwritableError(path, error);
-  }
+    } catch (error) {
+      if (getErrorCode(error) === "EEXIST")
+        checkFileAbsent(path, "choose another --name, or remove the file", error);
+      throw error;
+    }
+    syncPath(dirname(pinned));
+  });
 }
 
 /** Checks that nothing exists at `path`. @throws RefusedError file_exists */
@@ -45,13 +44,9 @@ export function checkFileAbsent(path: string, advice: string, cause?: unknown): 
  * @throws EnvironmentError certificate_unwritable
  */
 export function replaceFile(path: string, content: string | Uint8Array, newMode = CERTIFICATE_MODE): void {
-  try {
-    changeFolder(path, (pinned) =>
-      writeAtomically(pinned, content, newMode, statSync(pinned, { throwIfNoEntry: false })),
-    );
-  } catch (error) {
-    throw unwritableError(path, error);
-  }
+  changeFolder(path, (pinned) =>
+    writeAtomically(pinned, content, newMode, statSync(pinned, { throwIfNoEntry: false })),
+  );
 }
 
 /**
@@ -59,18 +54,22 @@ export function replaceFile(path: string, content: string | Uint8Array, newMode 
  * @throws EnvironmentError certificate_unwritable
  */
 export function writePrivateFile(path: string, content: string | Uint8Array): void {
-  try {
-    changeFolder(path, (pinned) => writeAtomically(pinned, content, KEY_MODE));
-  } catch (error) {
-    throw unwritableError(path, error);
-  }
+  changeFolder(path, (pinned) => writeAtomically(pinned, content, KEY_MODE));
 }
 
 /** Creates the file's folder if necessary, and makes the change in it. */
 function changeFolder(path: string, change: (pinnedPath: string) => void): void {
-  checkLinks(dirname(path));
-  makeDirectory(dirname(path));
-  withPinnedFolder(path, change);
+  try {
+    checkLinks(dirname(path));
+    makeDirectory(dirname(path));
+    withPinnedFolder(path, change);
+  } catch (error) {
+    if (error instanceof RefusedError) throw error;
+    throw new EnvironmentError("certificate_unwritable", `cannot write ${path}: ${getErrorMessage(error)}`, {
+      advice: "check the free space and the directory's permissions",
+      cause: error,
+    });
+  }
 }
 
 function writeAtomically(path: string, content: string | Uint8Array, mode: number, before?: Stats): void {
@@ -86,13 +85,5 @@ function writeAtomically(path: string, content: string | Uint8Array, mode: numbe
   replaceFileSync(path, write, {
     mode: before === undefined ? mode : KEY_MODE,
     temporary: `${path}.${randomUUID()}`,
-  });
-}
-
-function unwritableError(path: string, error: unknown): Error {
-  if (error instanceof RefusedError) return error;
-  return new EnvironmentError("certificate_unwritable", `cannot write ${path}: ${getErrorMessage(error)}`, {
-    advice: "check the free space and the directory's permissions",
-    cause: error,
   });
 }

@@ -55,11 +55,13 @@ export const formatDistinguishedName = (name: string): string => name.replaceAll
 export const isSignedBy = (certificate: X509Certificate, authority: X509Certificate): boolean =>
   certificate.checkIssued(authority) && certificate.verify(authority.publicKey);
 
+/** Returns the CAs whose issuer is not among the certificates. */
+export const listUnrooted = (certificates: readonly X509Certificate[]): X509Certificate[] =>
+  certificates.filter((each) => each.ca && !certificates.some((other) => isSignedBy(each, other)));
+
 /** Returns the name of an issuer that the chain lacks, or undefined if the chain reaches its root. */
 export function findMissingIssuer(certificates: readonly X509Certificate[]): string | undefined {
-  const top = certificates.find(
-    (each) => each.ca && !certificates.some((authority) => isSignedBy(each, authority)),
-  );
+  const [top] = listUnrooted(certificates);
   return top && formatDistinguishedName(top.issuer);
 }
 

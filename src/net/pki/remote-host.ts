@@ -7,7 +7,7 @@ import type { X509Certificate } from "node:crypto";
 import { getErrorMessage } from "#lib/errors.ts";
 import { normalizeAddress } from "#lib/networks.ts";
 import { resolveReverse, systemResolver } from "#lib/resolver.ts";
-import { matchesHost, parseAlternativeNames } from "./certificate-names.ts";
+import { formatGoList, matchesHost, parseAlternativeNames } from "./certificate-names.ts";
 
 /** DNS lookups, which tests replace. */
 export interface HostResolver {
@@ -39,8 +39,7 @@ export async function checkRemoteHost(
   if (dns.length === 0) return;
   const problem = await findDnsMismatch(dns, host, resolver);
   if (problem === undefined) return;
-  const list = dns.map((name) => JSON.stringify(name)).join(" ");
-  throw new Error(`tls: "${host}" does not match any of DNSNames [${list}]${problem}`);
+  throw new Error(`tls: "${host}" does not match any of DNSNames ${formatGoList(dns)}${problem}`);
 }
 
 /**

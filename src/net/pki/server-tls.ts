@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 import type { Logger } from "pino";
 import { type AllowedNames, createNameCheck } from "./certificate-names.ts";
-import { checkKeyPair, isSignedBy, type KeyPairFiles, parsePemCertificates } from "./key-pair.ts";
+import { checkKeyPair, type KeyPairFiles, listUnrooted, parsePemCertificates } from "./key-pair.ts";
 import { loadWithReload } from "./reloading.ts";
 import { checkRemoteHost } from "./remote-host.ts";
 import { checkNotRevoked, openRevocations } from "./revocation.ts";
@@ -61,12 +61,7 @@ const TRUST_FOR_CLIENTS = Buffer.from("300c300a06082b06010505070302", "hex");
 function listAuthorities(path: string, pem: Buffer): (string | Buffer)[] {
   const certificates = parsePemCertificates(path, pem);
   // The mark also overrides the certificate's own usages, which Go checks.
-  const unrooted = certificates.filter(
-    (each) =>
-      each.ca &&
-      !certificates.some((other) => isSignedBy(each, other)) &&
-      (each.keyUsage?.includes(CLIENT_USAGE) ?? true),
-  );
+  const unrooted = listUnrooted(certificates).filter((each) => each.keyUsage?.includes(CLIENT_USAGE) ?? true);
   const marked = unrooted.map(({ raw }) => {
     const body = Buffer.concat([raw, TRUST_FOR_CLIENTS])
       .toString("base64")

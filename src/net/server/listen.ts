@@ -3,14 +3,9 @@
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { lstatSync, unlinkSync } from "node:fs";
-import {
-  type AddressInfo,
-  connect,
-  isIP,
-  type ListenOptions as NetListenOptions,
-  type Server,
-} from "node:net";
+import { type AddressInfo, isIP, type ListenOptions as NetListenOptions, type Server } from "node:net";
 import { EnvironmentError, getErrorCode, type Problem, toProblem } from "#lib/errors.ts";
+import { connectToSocketFile } from "#lib/files/socket-file.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { describePortInUse } from "./port-in-use.ts";
 
@@ -73,23 +68,13 @@ async function freeSocketFile(path: string): Promise<string> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return path;
   if (!found.isSocket()) throw new Error("the file exists and is not a socket; move it away");
-  if (await isListening(path)) {
+  const socket = await connectToSocketFile(path).catch(() => undefined);
+  if (socket !== undefined) {
+    socket.destroy();
     throw new Error("another program listens on that socket file; stop it, or choose another file");
   }
   unlinkSync(path);
   return path;
-}
-
-async function isListening(path: string): Promise<boolean> {
-  const socket = connect({ path });
-  try {
-    return await new Promise((resolve) => {
-      socket.once("connect", () => resolve(true));
-      socket.once("error", () => resolve(false));
-    });
-  } finally {
-    socket.destroy();
-  }
 }
 
 function toListenError({ namedBy, address }: ListenOptions, error: unknown): EnvironmentError {

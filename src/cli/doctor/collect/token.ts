@@ -1,4 +1,5 @@
 /** Reads a token from a discovery service without registering. */
+
 import { explainMissingToken } from "#cli/support/explain-missing-token.ts";
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import { createTokenService, type TokenService } from "#discovery-api/client/http/token-service.ts";
@@ -12,7 +13,7 @@ import { type Envelope, SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
 import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
-import type { Environment } from "#net/client/choose-proxy.ts";
+import type { Environment } from "#lib/flags/parse.ts";
 import { HttpClient } from "#net/client/outside-client.ts";
 import { probeConnection } from "#net/client/probe-connection.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
