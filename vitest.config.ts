@@ -21,7 +21,7 @@ const BOTH_STORES = [
   "test/unit/discovery/http/{cluster-health,custom-keys,fleet,idempotency,long-poll,members,new,signed,status,token}.test.ts",
   "test/unit/discovery/http/{browser/pages,console/console}.*",
   "test/unit/discovery/registry/registry.*",
-  "test/unit/discovery/rules/refused-registrations.*",
+  "test/unit/discovery/rules/registration/refused-registrations.*",
   "test/unit/fuzz/*.test.ts",
   "test/e2e/discovery/{conformance,crowds,dns-cluster,lost-registry,token-bootstrap,token-lifetime,token-restart,v3}.*",
   "test/e2e/discovery/dns/secondaries.*",

@@ -1,10 +1,12 @@
 /** Keeps what each start serves in the registry, so that the next one can be checked against it (config/changed-defaults.ts). */
+
 import type { Logger } from "pino";
 import { checkDefaults, describeServed, PRIVATE_DEFAULTS, parseServed } from "./config/changed-defaults.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import type { Registry } from "./registry/registry.ts";
 import { isOutage } from "./registry/store.ts";
-import { SERVED } from "./rules/activity.ts";
+import { SERVED } from "./rules/admin/activity.ts";
+import { isCustom } from "./rules/cluster.ts";
 import type { LiveTokens } from "./service/live-tokens.ts";
 
 /**
@@ -23,7 +25,7 @@ export async function checkLastStart(
     let cursor: string | undefined;
     do {
       const { clusters, next } = await tokens.list({ recordText, limit: 100, cursor });
-      if (clusters.some((it) => kind === "any" || (it.kind === "open" && it.isCustom))) return true;
+      if (clusters.some((it) => kind === "any" || isCustom(it))) return true;
       cursor = next;
     } while (cursor !== undefined);
     return false;

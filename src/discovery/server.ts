@@ -39,7 +39,7 @@ import { createRedirectApp } from "./http/redirect-app.ts";
 import { type HttpServer, startHttpServer } from "./http/server.ts";
 import { checkLastStart, rememberStart } from "./last-start.ts";
 import { openRegistry, restoreKeys } from "./registry/open-registry.ts";
-import { isWithin } from "./rules/domain-name.ts";
+import { isWithin } from "./rules/dns/domain-name.ts";
 import { EventLog } from "./service/event-log.ts";
 import { ServiceMetrics } from "./service/metrics.ts";
 import type { ProtocolServices } from "./service/protocol-services.ts";

@@ -12,7 +12,7 @@ import { getVersionRange } from "#etcd-core/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
 import { type AuthTokens, openAuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
-import { loadSqlite } from "#etcd-core/storage/sqlite-file.ts";
+import { loadSqlite } from "#etcd-core/storage/sqlite/sqlite-file.ts";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { systemResolver } from "#lib/resolver.ts";

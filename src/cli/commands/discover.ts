@@ -5,7 +5,7 @@
  */
 
 import { constants } from "node:os";
-import { parseMemberValue } from "#discovery/rules/member-value.ts";
+import { parseMemberValue } from "#discovery/rules/registration/member-value.ts";
 import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { parseTokenUrl } from "#discovery-api/client/http/token-url.ts";
 import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";

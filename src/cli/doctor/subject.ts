@@ -4,7 +4,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
-import { isHashedLabel } from "#discovery/rules/domain-name.ts";
+import { isHashedLabel } from "#discovery/rules/dns/domain-name.ts";
 import { isJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";

@@ -6,7 +6,7 @@ import type { HostPort } from "#lib/host-port.ts";
 import { decodeZone } from "#lib/ipv6-zone.ts";
 import { parseNetwork } from "#lib/networks.ts";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
-import { normalizeDnsName } from "../rules/domain-name.ts";
+import { normalizeDnsName } from "../rules/dns/domain-name.ts";
 
 export interface HttpAddress extends HostPort {
   readonly scheme: "http" | "https";

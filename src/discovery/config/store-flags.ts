@@ -2,7 +2,7 @@
 import { UsageError } from "#lib/errors.ts";
 import { choice, type FlagValues, list, text } from "#lib/flags/flags.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
-import { normalizeDnsName } from "../rules/domain-name.ts";
+import { normalizeDnsName } from "../rules/dns/domain-name.ts";
 
 export interface EtcdStoreOptions {
   /** Empty if `srvDomain` is set. */

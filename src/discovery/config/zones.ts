@@ -3,8 +3,8 @@
 import type { Logger } from "pino";
 import { listAddresslessServers, type ServedZone } from "#discovery-api/messages/about.ts";
 import { isLoopbackHost } from "#lib/local-host.ts";
-import type { RRset } from "../rules/dns-records.ts";
-import { isWithin } from "../rules/domain-name.ts";
+import type { RRset } from "../rules/dns/dns-records.ts";
+import { isWithin } from "../rules/dns/domain-name.ts";
 import type { ServeOptions } from "./serve-flags.ts";
 
 /** Lists the zones, including the domains that tokens may claim. The list is empty if DNS is disabled. */

@@ -14,7 +14,7 @@ import { randomInt } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { fnvHashText } from "#lib/bytes/fnv.ts";
-import type { RRset } from "../rules/dns-records.ts";
+import type { RRset } from "../rules/dns/dns-records.ts";
 import { findFirstExpiry, type ZonePart } from "./lookup.ts";
 import { DNS_HEADER_BYTES, TYPE } from "./protocol.ts";
 import type { QueryHead } from "./query.ts";

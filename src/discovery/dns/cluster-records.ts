@@ -7,11 +7,11 @@
 
 import { DNS_TOKEN_TTL_SECONDS, EXPIRING_TXT } from "#discovery-api/messages/protocol.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
-import { findServerScheme, listClientTargets } from "../rules/client-targets.ts";
 import type { Scheme } from "../rules/cluster.ts";
-import type { ClientName, PublishedCluster, RRset, Srv } from "../rules/dns-records.ts";
-import { CLIENT_LABEL, isHostLabel } from "../rules/domain-name.ts";
-import { type Endpoint, parseEndpoints } from "../rules/endpoint.ts";
+import { findServerScheme, listClientTargets } from "../rules/dns/client-targets.ts";
+import type { ClientName, PublishedCluster, RRset, Srv } from "../rules/dns/dns-records.ts";
+import { CLIENT_LABEL, isHostLabel } from "../rules/dns/domain-name.ts";
+import { type Endpoint, parseEndpoints } from "../rules/dns/endpoint.ts";
 import { buildAddressSets, FORMING_TTL_SECONDS, isName, STABLE_TTL_SECONDS } from "./zone.ts";
 
 /** Where and how a cluster is published. */

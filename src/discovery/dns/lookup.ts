@@ -1,7 +1,7 @@
 /** Finds the answer to a question among the records of one part of a zone (RFC 1034 §4.3.2, RFC 4592 §2.2.2). Pure. */
 
 import type { Token } from "../rules/cluster.ts";
-import type { RRset } from "../rules/dns-records.ts";
+import type { RRset } from "../rules/dns/dns-records.ts";
 import { TYPE } from "./protocol.ts";
 import { isBelow } from "./zone.ts";
 

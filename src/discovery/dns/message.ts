@@ -8,7 +8,7 @@
 import { Packet, type Resource } from "dns2";
 import ipaddr from "ipaddr.js";
 import { assert, unreachable } from "#lib/assert.ts";
-import type { RRset, Soa } from "../rules/dns-records.ts";
+import type { RRset, Soa } from "../rules/dns/dns-records.ts";
 import { CLASS, DNS_HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
 import { readUint16 } from "./query.ts";
 

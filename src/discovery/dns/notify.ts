@@ -17,7 +17,7 @@ import type { Logger } from "pino";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { isLoopbackHost } from "#lib/local-host.ts";
-import type { RRset } from "../rules/dns-records.ts";
+import type { RRset } from "../rules/dns/dns-records.ts";
 import { MessageWriter } from "./message.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, RCODE, TYPE } from "./protocol.ts";
 

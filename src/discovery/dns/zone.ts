@@ -4,8 +4,8 @@
  */
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
-import type { RRset, Soa } from "../rules/dns-records.ts";
-import { DOMAIN_LENGTH_MAX, isHostLabel, isWithin } from "../rules/domain-name.ts";
+import type { RRset, Soa } from "../rules/dns/dns-records.ts";
+import { DOMAIN_LENGTH_MAX, isHostLabel, isWithin } from "../rules/dns/domain-name.ts";
 
 export interface Zone {
   /** Lower case, no trailing dot. */

@@ -10,9 +10,9 @@ import {
 } from "#discovery-api/messages/admin-api.ts";
 import { boolean, integer, text } from "#lib/flags/flags.ts";
 import { createOwnerKey } from "../access/access.ts";
-import { EXTENSION, PURGE_FILTERS, TOKEN_FILTERS, withoutDefault } from "../rules/admin-parameters.ts";
+import { EXTENSION, PURGE_FILTERS, TOKEN_FILTERS, withoutDefault } from "../rules/admin/admin-parameters.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
-import { rejectMissingToken } from "../rules/cluster-rules.ts";
+import { rejectMissingToken } from "../rules/token-state.ts";
 import { createConsole } from "./console/console.ts";
 import {
   type App,

@@ -7,10 +7,10 @@ import * as v from "valibot";
 import { SYNC_PATH } from "#discovery-api/messages/sync.ts";
 import { SEND_KEY } from "../access/access.ts";
 import { isMemberId, type Token } from "../rules/cluster.ts";
-import { rejectMissingToken } from "../rules/cluster-rules.ts";
-import { isMintedToken } from "../rules/domain-name.ts";
+import { isMintedToken } from "../rules/dns/domain-name.ts";
 import { TOKEN_SETTINGS } from "../rules/settings.ts";
 import { checkNotSigned } from "../rules/signed/signed-only.ts";
+import { rejectMissingToken } from "../rules/token-state.ts";
 import type { BrowserPages } from "./browser/pages.ts";
 import {
   type App,

@@ -5,7 +5,7 @@ import { CHECK_TOKEN } from "#discovery-api/messages/boot-advice.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { describeForClient } from "../registry/store.ts";
-import { isMintedToken } from "../rules/domain-name.ts";
+import { isMintedToken } from "../rules/dns/domain-name.ts";
 import { formatNewTokenCommand, RetryLaterError, TokenGoneError } from "../rules/rejection.ts";
 import { isSignedToken } from "../rules/signed/signed-only.ts";
 import { logFailure } from "../service/log-failure.ts";

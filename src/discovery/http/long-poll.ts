@@ -5,7 +5,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { stream } from "hono/streaming";
 import type { MemberId, OpenCluster, Token, TokenMember } from "../rules/cluster.ts";
-import { findPollResult } from "../rules/poll-result.ts";
+import { findPollResult } from "../rules/registration/poll-result.ts";
 import { logFailure } from "../service/log-failure.ts";
 import type { WaitOutcome, WaitRequest } from "../service/long-polls.ts";
 import { getNodeBindings, type HttpContext, type HttpServices } from "./context.ts";

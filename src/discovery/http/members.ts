@@ -1,7 +1,7 @@
 /**
  * Serves `/TOKEN/members` and `/TOKEN/members/NAME`, where the owner of a DNS token edits its list, and the forms of the
  * token's page. An edit only changes DNS, so each response says which `etcdctl` steps go with it (edit-steps.ts).
- * ../rules/dns-token.ts has the rules.
+ * ../rules/dns/dns-token.ts has the rules.
  */
 
 import { Hono } from "hono";
@@ -13,7 +13,7 @@ import { getRelativeRoot } from "#net/web/page.ts";
 import type { RequestCredentials } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
 import type { DnsCluster, Token } from "../rules/cluster.ts";
-import { compareWithShown, requireEditable } from "../rules/dns-token.ts";
+import { compareWithShown, requireEditable } from "../rules/dns/dns-token.ts";
 import type { Caller, MemberEdit } from "../rules/requests.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import type { BrowserPages } from "./browser/pages.ts";

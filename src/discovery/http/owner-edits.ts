@@ -2,9 +2,9 @@
 import * as v from "valibot";
 import type { SettingsChange } from "#discovery-api/messages/token-status.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
-import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { requireUnsigned } from "../rules/edit-token.ts";
 import { findForgettingWarnings } from "../rules/follow/follow-warnings.ts";
+import { rejectMissingToken } from "../rules/token-state.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import type { HttpContext, HttpServices } from "./context.ts";
 import {

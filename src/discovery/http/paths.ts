@@ -1,5 +1,5 @@
 /** The paths of tokens: `/TOKEN` for minted and signed ones, and `/v2/keys/ANY/PATH` for custom ones. Pure. */
-import { isMemberId, type TokenCluster } from "../rules/cluster.ts";
+import { isCustom, isMemberId, type TokenCluster } from "../rules/cluster.ts";
 
 /** A minted token has 32 or 40 hex digits, and a signed token has 48. */
 const TOKEN = "(?:[0-9a-f]{8}){4,6}";
@@ -75,6 +75,6 @@ export function getDiscoveryUrl(cluster: TokenCluster, base: string): string {
 }
 
 export function getTokenPath(cluster: TokenCluster): string {
-  const folder = cluster.kind === "open" && cluster.isCustom ? KEYS_ROOT : "/";
+  const folder = isCustom(cluster) ? KEYS_ROOT : "/";
   return folder + encodeURI(cluster.token).replaceAll(/[?#]/g, encodeURIComponent);
 }

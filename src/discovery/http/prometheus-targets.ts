@@ -1,7 +1,7 @@
 /** `GET /admin/targets` lists the members of all running clusters for Prometheus' HTTP service discovery. */
 import { ownLane } from "#lib/limits/scheduler.ts";
+import { listTargetGroups, type TargetGroup } from "../rules/admin/scrape-targets.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
-import { listTargetGroups, type TargetGroup } from "../rules/scrape-targets.ts";
 import type { Discovery } from "../service/service.ts";
 import type { HttpContext, HttpServices } from "./context.ts";
 import { NO_STORE, plainTextError } from "./responses.ts";

@@ -14,10 +14,10 @@ import {
   type TokenCluster,
   type TokenMember,
 } from "../rules/cluster.ts";
-import { rejectMissingToken, requireOpen } from "../rules/cluster-rules.ts";
 import { describeLifetime } from "../rules/lifetime.ts";
 import type { Caller, RegisterRequest } from "../rules/requests.ts";
 import { checkNotSigned } from "../rules/signed/signed-only.ts";
+import { rejectMissingToken, requireOpen } from "../rules/token-state.ts";
 import { NO_DNS_NAME } from "../rules/warnings.ts";
 import type { TokenLookup } from "../service/live-tokens.ts";
 import { listUnstartedWarnings, registerOrAdvise } from "../service/unstarted-founders.ts";

@@ -3,8 +3,8 @@
  * sqlite/sqlite-journal.ts and etcd/etcd-journal.ts implement it, and docs/internals/registry.md explains the design.
  */
 import type { Token, TokenRecord } from "../rules/cluster.ts";
-import { isCluster } from "../rules/cluster-rules.ts";
-import { type PublishedCluster, toPublishedCluster } from "../rules/dns-records.ts";
+import { type PublishedCluster, toPublishedCluster } from "../rules/dns/dns-records.ts";
+import { isCluster } from "../rules/token-state.ts";
 
 /** A secondary that is more changes behind than this gets the whole zone. */
 export const JOURNAL_CHANGES_MAX = 50_000;

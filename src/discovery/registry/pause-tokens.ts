@@ -1,8 +1,8 @@
-/** Pauses and reopens the waiting tokens of a registry (rules/paused-token.ts). */
+/** Pauses and reopens the waiting tokens of a registry (rules/registration/paused-token.ts). */
 import { plural } from "#lib/plural.ts";
 import type { Token } from "../rules/cluster.ts";
 import { hashToken } from "../rules/hash-token.ts";
-import { withPause } from "../rules/paused-token.ts";
+import { withPause } from "../rules/registration/paused-token.ts";
 import type { Registry } from "./registry.ts";
 
 const PAGE_TOKENS = 1000;

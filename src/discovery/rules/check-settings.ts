@@ -3,7 +3,7 @@
 import type { SettingChange } from "#discovery-api/messages/token-status.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { DnsCluster, OpenCluster } from "./cluster.ts";
-import { checkDomain, normalizeDomain } from "./domain-name.ts";
+import { checkDomain, normalizeDomain } from "./dns/domain-name.ts";
 import { rejectRequest } from "./rejection.ts";
 import type { Rules } from "./rule-inputs.ts";
 import { type TokenSettings, toParameterName } from "./settings.ts";

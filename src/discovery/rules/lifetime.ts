@@ -2,8 +2,16 @@
  * How long a token lasts, and what we tell its users about that. A token may wait for its founders for `--token-ttl`.
  * After that, its cluster may need it for years, because new proxies start from its URL and clients read its SRV records. Pure.
  */
+
 import { formatDuration } from "#lib/flags/flags.ts";
-import { type FoundingCluster, getExpiry, isComplete, isPermanent, type TokenCluster } from "./cluster.ts";
+import {
+  type FoundingCluster,
+  getExpiry,
+  hasExpiry,
+  isComplete,
+  isPermanent,
+  type TokenCluster,
+} from "./cluster.ts";
 import { rejectRequest } from "./rejection.ts";
 import type { Rules } from "./rule-inputs.ts";
 
@@ -37,7 +45,7 @@ export function computeExpiryInUse(
  * would gain less than a day, or less than half of a shorter lifetime, so that it rarely causes a write.
  */
 export function postponeExpiry<C extends TokenCluster>(rules: Rules, cluster: C, now: number): C {
-  if (cluster.kind === "dns" || cluster.expiresAt === undefined || !isComplete(cluster)) return cluster;
+  if (!hasExpiry(cluster) || !isComplete(cluster)) return cluster;
   const expiresAt = computeExpiryInUse(rules, cluster, now);
   const gainMs = (expiresAt ?? Number.POSITIVE_INFINITY) - cluster.expiresAt;
   return gainMs < Math.min(DAY_MS, (rules.clusterTtlMs ?? DAY_MS) / 2) ? cluster : { ...cluster, expiresAt };
@@ -82,7 +90,7 @@ export function describeNeed({ clusterTtlMs }: Rules, cluster: TokenCluster): st
  * @throws RefusedError bad_extension.
  */
 export function extendCluster(cluster: TokenCluster, byMs: number, now: number, from?: number): TokenCluster {
-  if (cluster.kind === "dns" || cluster.expiresAt === undefined) return cluster;
+  if (!hasExpiry(cluster)) return cluster;
   const expiresAt = (from ?? cluster.expiresAt) + Math.round(byMs);
   if (expiresAt <= cluster.expiresAt) return cluster;
   if (expiresAt - now > LIFETIME_MS_MAX)

@@ -7,7 +7,7 @@ import ipaddr from "ipaddr.js";
 import { joinHostPort } from "#lib/host-port.ts";
 import { isLoopbackHost } from "#lib/local-host.ts";
 import type { Scheme } from "./cluster.ts";
-import { normalizeHostName } from "./domain-name.ts";
+import { normalizeHostName } from "./dns/domain-name.ts";
 import { rejectRequest } from "./rejection.ts";
 
 /** The scope of a host's address. It is unknown (`name`) for host names other than `localhost`. */

@@ -4,7 +4,7 @@
  */
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import type { Token } from "./cluster.ts";
-import { isMintedToken } from "./domain-name.ts";
+import { isMintedToken } from "./dns/domain-name.ts";
 import { isSignedToken } from "./signed/signed-only.ts";
 
 const CUSTOM_FOLDER = "_etcd/registry/";

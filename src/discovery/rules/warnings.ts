@@ -5,15 +5,21 @@
 
 import { plural } from "#lib/plural.ts";
 import { getQuorum } from "#lib/quorum.ts";
-import { isComplete, listRegisteredVoters, type TokenCluster, type TokenMember } from "./cluster.ts";
+import {
+  isComplete,
+  isCustom,
+  listRegisteredVoters,
+  type TokenCluster,
+  type TokenMember,
+} from "./cluster.ts";
 import { getWantedSize, hasReported, listCurrentVoters } from "./current-members.ts";
-import { isInOwnDomain } from "./dns-token.ts";
-import { getCustomLabel, isHostLabel, isWithin } from "./domain-name.ts";
+import { isInOwnDomain } from "./dns/dns-token.ts";
+import { getCustomLabel, isHostLabel, isWithin } from "./dns/domain-name.ts";
 import { findFollowWarnings } from "./follow/follow-warnings.ts";
 import { isFollowable } from "./follow/known-members.ts";
-import { isPaused, PAUSED_WARNING } from "./paused-token.ts";
 import { formatAuthority, isLocalOnly, type PeerUrl, parseKnownUrls } from "./peer-url.ts";
-import { countDropped } from "./remove-member.ts";
+import { isPaused, PAUSED_WARNING } from "./registration/paused-token.ts";
+import { countDropped } from "./registration/remove-member.ts";
 import type { Rules } from "./rule-inputs.ts";
 import { listProtection } from "./signed/list-protection.ts";
 import { getStoredReport } from "./signed/stored-messages.ts";
@@ -103,8 +109,7 @@ export const NO_DNS_NAME =
 
 function findNameWarnings(cluster: TokenCluster, voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
-  if (cluster.kind === "open" && cluster.isCustom && getCustomLabel(cluster.token) === undefined)
-    warnings.push(NO_DNS_NAME);
+  if (isCustom(cluster) && getCustomLabel(cluster.token) === undefined) warnings.push(NO_DNS_NAME);
   const byLower = new Map<string, Voter>();
   for (const voter of voters) {
     const { name } = voter.member;

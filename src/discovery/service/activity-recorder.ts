@@ -25,7 +25,7 @@ import {
   parseUptime,
   type ServiceActivity,
   type Uptime,
-} from "../rules/activity.ts";
+} from "../rules/admin/activity.ts";
 import type { StorageState } from "./storage-limit.ts";
 
 /** Every front end stores the time twice a minute. A longer pause than this is an outage. */

@@ -1,9 +1,9 @@
 /** What remains of a deleted token, and the operations that bring a token back. */
 import { isComplete, type Token, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
-import { toDeletionTombstone } from "../rules/cluster-rules.ts";
 import { restoreContents, restoreDnsToken } from "../rules/create-cluster.ts";
 import type { Caller, CreateRequest } from "../rules/requests.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
+import { toDeletionTombstone } from "../rules/token-state.ts";
 import type { Evictor } from "./evictor.ts";
 import type { ChangeRequest, TokenChanges } from "./token-changes.ts";
 

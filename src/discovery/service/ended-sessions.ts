@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { Registry } from "../registry/registry.ts";
-import { ENDED_SESSIONS } from "../rules/activity.ts";
+import { ENDED_SESSIONS } from "../rules/admin/activity.ts";
 
 export class EndedSessions {
   readonly #registry: Pick<Registry, "readRecord" | "changeActivity" | "checkReady">;

@@ -8,14 +8,14 @@ import { hasSameMembers, type Purpose } from "#discovery-api/signed/messages.ts"
 import { identifyClient } from "#lib/limits/client.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { truncate } from "#lib/truncate.ts";
-import { type Counts, toDurationClass } from "../rules/activity.ts";
+import { type Counts, toDurationClass } from "../rules/admin/activity.ts";
 import type { Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
-import type { RegistrationPlan } from "../rules/cluster-rules.ts";
 import { getWantedSize } from "../rules/current-members.ts";
-import type { EditedMember } from "../rules/dns-token.ts";
+import type { EditedMember } from "../rules/dns/dns-token.ts";
 import { getObservedCondition, getObservedState } from "../rules/follow/condition.ts";
 import { type Followed, isFollowable, listKnownMembers } from "../rules/follow/known-members.ts";
 import { hashToken } from "../rules/hash-token.ts";
+import type { RegistrationPlan } from "../rules/registration/register-member.ts";
 import type { Caller } from "../rules/requests.ts";
 import type { TokenSettings } from "../rules/settings.ts";
 import { getStoredReport } from "../rules/signed/stored-messages.ts";

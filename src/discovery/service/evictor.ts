@@ -1,6 +1,6 @@
 /**
  * Frees storage before tokens expire: by eviction when the registry is nearly full, and in bulk at an operator's request
- * (../rules/purge.ts). A private service evicts nothing, and only drops the contents of its tombstones.
+ * (../rules/admin/purge.ts). A private service evicts nothing, and only drops the contents of its tombstones.
  * All of these work a page at a time, so that requests are not delayed.
  */
 
@@ -16,11 +16,11 @@ import { ownLane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Registry, StatePage } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
+import { checkPurgeQuery, evaluatePurge, type PurgeQuery } from "../rules/admin/purge.ts";
 import { isPermanent, type TokenCluster, type TokenRecord, type Tombstone } from "../rules/cluster.ts";
-import { isCluster, toTombstone } from "../rules/cluster-rules.ts";
 import { computeFootprint, isStranger } from "../rules/footprint.ts";
-import { checkPurgeQuery, evaluatePurge, type PurgeQuery } from "../rules/purge.ts";
 import type { Caller } from "../rules/requests.ts";
+import { isCluster, toTombstone } from "../rules/token-state.ts";
 import type { EventLog } from "./event-log.ts";
 import { type StorageLimit, sumBytes } from "./storage-limit.ts";
 

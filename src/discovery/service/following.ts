@@ -1,7 +1,6 @@
 /** The operations that change what a token knows about its running cluster. */
 import type { SyncRequest } from "#discovery-api/messages/sync.ts";
 import { isComplete, type Token } from "../rules/cluster.ts";
-import { requireLive } from "../rules/cluster-rules.ts";
 import { requireUnsigned } from "../rules/edit-token.ts";
 import { type Followed, isFollowable } from "../rules/follow/known-members.ts";
 import { type Look, type LookMemory, type Observed, observe } from "../rules/follow/observe.ts";
@@ -10,6 +9,7 @@ import { postponeExpiry } from "../rules/lifetime.ts";
 import { rejectRequest } from "../rules/rejection.ts";
 import type { Caller } from "../rules/requests.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
+import { requireLive } from "../rules/token-state.ts";
 import type { ChangeOutcome, TokenChanges } from "./token-changes.ts";
 
 export class Following {

@@ -9,17 +9,17 @@ import type { ChangeListener, SyncListeners } from "../registry/change-listeners
 import type { RegistryVersion } from "../registry/journal.ts";
 import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
 import type { OnDamaged, StoreStats } from "../registry/store.ts";
+import { getRunningState } from "../rules/admin/fleet.ts";
+import { hasWords } from "../rules/admin/search-words.ts";
 import { getClusterState, type Token, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
-import { applyExpiry, isCluster, isExpired } from "../rules/cluster-rules.ts";
-import { getDnsLabel } from "../rules/dns-label.ts";
-import { isHashedLabel, normalizeDomain, plainLabelToToken } from "../rules/domain-name.ts";
-import { getRunningState } from "../rules/fleet.ts";
+import { getDnsLabel } from "../rules/dns/dns-label.ts";
+import { isHashedLabel, normalizeDomain, plainLabelToToken } from "../rules/dns/domain-name.ts";
 import { estimateBytes } from "../rules/footprint.ts";
 import { hashToken } from "../rules/hash-token.ts";
-import { listOpenRefusals } from "../rules/refused-registrations.ts";
+import { listOpenRefusals } from "../rules/registration/refused-registrations.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
-import { hasWords } from "../rules/search-words.ts";
+import { applyExpiry, isCluster, isExpired } from "../rules/token-state.ts";
 
 /** `index` belongs to this token. Indexes of different tokens cannot be compared. */
 export type TokenLookup =

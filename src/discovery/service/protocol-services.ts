@@ -8,9 +8,9 @@ import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls, RateLimit, RequestSlots } from "../access/client-limits.ts";
 import type { PublicUrls } from "../access/public-url.ts";
 import type { ServeOptions } from "../config/serve-flags.ts";
+import type { Watcher } from "../rules/admin/fleet.ts";
 import type { OpenCluster, TokenCluster } from "../rules/cluster.ts";
-import type { ClientName, RRset } from "../rules/dns-records.ts";
-import type { Watcher } from "../rules/fleet.ts";
+import type { ClientName, RRset } from "../rules/dns/dns-records.ts";
 import type { ServiceMetrics } from "./metrics.ts";
 import type { Discovery } from "./service.ts";
 

@@ -8,9 +8,9 @@ import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { RefusedRegistration, Token, TokenCluster } from "../rules/cluster.ts";
-import { isCluster } from "../rules/cluster-rules.ts";
 import { estimateBytes } from "../rules/footprint.ts";
-import { withRefusal } from "../rules/refused-registrations.ts";
+import { withRefusal } from "../rules/registration/refused-registrations.ts";
+import { isCluster } from "../rules/token-state.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 
 const BYTES_PER_SECOND = 32 * 1024;

@@ -6,18 +6,12 @@ import { RefusedError } from "#lib/errors.ts";
 import type { ExpiryClock } from "#lib/expiry-clock.ts";
 import type { Decision, Registry, Updated } from "../registry/registry.ts";
 import type { Token, TokenCluster, TokenRecord } from "../rules/cluster.ts";
-import {
-  applyExpiry,
-  getCluster,
-  isCluster,
-  isExpired,
-  type RuleOutcome,
-  toTombstoneAt,
-} from "../rules/cluster-rules.ts";
-import { formatRefusal, toRefusedRegistration } from "../rules/refused-registrations.ts";
+import { formatRefusal, toRefusedRegistration } from "../rules/registration/refused-registrations.ts";
+import { type RuleOutcome } from "../rules/registration/register-member.ts";
 import { TokenGoneError } from "../rules/rejection.ts";
 import type { Caller, RegisterRequest } from "../rules/requests.ts";
 import type { Moment, Rules } from "../rules/rule-inputs.ts";
+import { applyExpiry, getCluster, isCluster, isExpired, toTombstoneAt } from "../rules/token-state.ts";
 import { type EventLog, type RefusalEvent, type TokenChange } from "./event-log.ts";
 import { checkNotStopping, type LiveTokens } from "./live-tokens.ts";
 import type { RefusalWriter } from "./refusal-writer.ts";

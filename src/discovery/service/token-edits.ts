@@ -1,17 +1,17 @@
 /** The operations that change an existing token: its settings, its owner key, or the list of a DNS token. */
 import type { Token, TokenCluster } from "../rules/cluster.ts";
-import { requireLive } from "../rules/cluster-rules.ts";
 import {
   type EditedList,
   editMemberList,
   type ReplacedList,
   replaceMemberList,
   requireEditable,
-} from "../rules/dns-token.ts";
+} from "../rules/dns/dns-token.ts";
 import { type EditedSettings, editSettings, requireUnsigned, setOwnerKey } from "../rules/edit-token.ts";
 import type { Caller, ListEdit, MemberEdit } from "../rules/requests.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
 import type { TokenSettings } from "../rules/settings.ts";
+import { requireLive } from "../rules/token-state.ts";
 import type { EventLog } from "./event-log.ts";
 import type { TokenChanges } from "./token-changes.ts";
 

@@ -3,10 +3,10 @@ import type { Logger } from "pino";
 import { hasCode } from "#lib/errors.ts";
 import { isOutage } from "../registry/store.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
-import { isCluster } from "../rules/cluster-rules.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import { postponeExpiry } from "../rules/lifetime.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
+import { isCluster } from "../rules/token-state.ts";
 import type { ChangeOutcome, TokenChanges } from "./token-changes.ts";
 
 export class TokenUse {

@@ -12,7 +12,7 @@ import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
-import { getIdForProtocol } from "../rules/member-id.ts";
+import { getIdForProtocol } from "../rules/registration/member-id.ts";
 import { v3NameToToken } from "../rules/v3-name.ts";
 
 const ROOT = "/_etcd/registry/";

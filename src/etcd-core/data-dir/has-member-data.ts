@@ -9,7 +9,7 @@ import { hasBboltData, readBbolt } from "../bbolt/reader.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { readFileConsistentIndex } from "../storage/consistent-index.ts";
 import { findNewestGeneration, getGenerationPath } from "../storage/generations.ts";
-import { type FileContents, readSqlite } from "../storage/sqlite-file.ts";
+import { type FileContents, readSqlite } from "../storage/sqlite/sqlite-file.ts";
 import { walExists } from "../wal/wal.ts";
 import { getDataPaths } from "./data-paths.ts";
 

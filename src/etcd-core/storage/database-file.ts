@@ -5,7 +5,7 @@ import { readBbolt } from "#etcd-core/bbolt/reader.ts";
 import { EnvironmentError, getErrorCode, RefusedError, toProblem } from "#lib/errors.ts";
 import type { BackendBucket, StoredRevision } from "./backend.ts";
 import { decodeRevisionKey } from "./revision-key.ts";
-import { type FileContents, readSqlite } from "./sqlite-file.ts";
+import { type FileContents, readSqlite } from "./sqlite/sqlite-file.ts";
 
 export interface DatabaseFile {
   get(bucket: BackendBucket, key: Uint8Array): Uint8Array | undefined;

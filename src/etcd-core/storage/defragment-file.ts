@@ -5,7 +5,7 @@ import { writeFileDurably } from "#lib/files/write-file.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { layOutFile } from "../bbolt/writer.ts";
 import { findNewestGeneration, getGenerationPath } from "./generations.ts";
-import { openFile } from "./sqlite-file.ts";
+import { openFile } from "./sqlite/sqlite-file.ts";
 
 export interface DefragmentResult {
   readonly path: string;

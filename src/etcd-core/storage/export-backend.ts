@@ -9,7 +9,7 @@ import { buildBboltFile } from "./bbolt-contents.ts";
 import { readFileConsistentIndex } from "./consistent-index.ts";
 import { findNewestGeneration, getGenerationPath } from "./generations.ts";
 import { withHash } from "./snapshot-file.ts";
-import { FileContents, openFile } from "./sqlite-file.ts";
+import { FileContents, openFile } from "./sqlite/sqlite-file.ts";
 
 export interface ExportResult {
   readonly path: string;

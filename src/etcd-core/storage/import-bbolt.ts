@@ -7,9 +7,9 @@ import { isUpgraded, startThread } from "#lib/start-thread.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { BUCKETS, type RevisionId } from "./backend.ts";
 import { compareRevisions, decodeRevisionKey } from "./revision-key.ts";
-import { fromSqliteFailure, type SqliteFailure, toSqliteFailure } from "./sqlite-failure.ts";
-import { configureLoader, createFile, openFile } from "./sqlite-file.ts";
-import { FileWriter } from "./sqlite-writer.ts";
+import { fromSqliteFailure, type SqliteFailure, toSqliteFailure } from "./sqlite/sqlite-failure.ts";
+import { configureLoader, createFile, openFile } from "./sqlite/sqlite-file.ts";
+import { FileWriter } from "./sqlite/sqlite-writer.ts";
 
 export interface ImportData {
   /** A bbolt file. */

@@ -18,9 +18,9 @@ import { readFileConsistentIndex } from "./consistent-index.ts";
 import { findNewestGeneration, promoteToGeneration, removeOlderGenerations } from "./generations.ts";
 import { importBbolt } from "./import-bbolt.ts";
 import { decodeUint64, FINISHED_COMPACTION, SCHEDULED_COMPACTION } from "./revision-key.ts";
-import { SqliteBackend, type SqliteBackendOptions } from "./sqlite-backend.ts";
-import { wrapSqliteError } from "./sqlite-failure.ts";
-import { createFile } from "./sqlite-file.ts";
+import { SqliteBackend, type SqliteBackendOptions } from "./sqlite/sqlite-backend.ts";
+import { wrapSqliteError } from "./sqlite/sqlite-failure.ts";
+import { createFile } from "./sqlite/sqlite-file.ts";
 
 export interface OpenBackendOptions extends Omit<SqliteBackendOptions, "generation"> {
   readonly logger: Logger;

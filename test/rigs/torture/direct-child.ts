@@ -2,7 +2,7 @@
 
 import { flushCompileCache } from "node:module";
 import type { MemberId, Token } from "#discovery/rules/cluster.ts";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { serveCalls } from "#test/support/lab/rig/helper.ts";

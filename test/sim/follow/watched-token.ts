@@ -2,12 +2,12 @@
 import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import { lookAtCluster } from "#discovery/follow/look-at-cluster.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { type RRset, toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { type RRset, toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
 import { getObservedCondition, getObservedState } from "#discovery/rules/follow/condition.ts";
 import { findFollowWarnings } from "#discovery/rules/follow/follow-warnings.ts";
 import { type Followed, listKnownMembers } from "#discovery/rules/follow/known-members.ts";
 import { type LookMemory, observe } from "#discovery/rules/follow/observe.ts";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
 import type { CreateRequest } from "#discovery/rules/requests.ts";
 import type { PeerAnswer } from "#etcd-api/peers/choose-cluster.ts";
 import type { Member } from "#etcd-api/peers/member.ts";

@@ -6,7 +6,7 @@ import {
   type Token,
   type TokenMember,
 } from "#discovery/rules/cluster.ts";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import type { StoredRegistration } from "#discovery/service/service.ts";
 import { check } from "./ledger.ts";

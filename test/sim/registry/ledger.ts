@@ -2,7 +2,7 @@
 
 import { getEntryCluster, parseEntry } from "#discovery/registry/etcd/token-entry.ts";
 import { isComplete, type OpenCluster, type Token } from "#discovery/rules/cluster.ts";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import type { StoredRegistration } from "#discovery/service/service.ts";
 import type { KeyEvent } from "#etcd-api/client/keyspace.ts";

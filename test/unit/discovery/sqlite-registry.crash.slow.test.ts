@@ -11,7 +11,7 @@ import { openSqliteRegistry } from "#discovery/registry/sqlite/open-sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
-import { isCluster, toDeletionTombstone } from "#discovery/rules/cluster-rules.ts";
+import { isCluster, toDeletionTombstone } from "#discovery/rules/token-state.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Random } from "#test/sim/random.ts";

@@ -20,7 +20,7 @@ import type { App } from "#discovery/http/context.ts";
 import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { isComplete, listRegisteredVoters, type Token } from "#discovery/rules/cluster.ts";
 import { getWantedSize } from "#discovery/rules/current-members.ts";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
 import { v3NameToToken } from "#discovery/rules/v3-name.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";

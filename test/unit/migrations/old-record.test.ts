@@ -1,16 +1,17 @@
 import { describe, expect, test } from "vitest";
 import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import { isPermanent, type Token } from "#discovery/rules/cluster.ts";
-import { registerMember, requireLive, requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { findClusterId } from "#discovery/rules/current-members.ts";
-import { getDnsLabel } from "#discovery/rules/dns-label.ts";
-import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { getDnsLabel } from "#discovery/rules/dns/dns-label.ts";
+import { toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
 import {
   editMemberList,
   getPublishedUrl,
   replaceMemberList,
   requireEditable,
-} from "#discovery/rules/dns-token.ts";
+} from "#discovery/rules/dns/dns-token.ts";
+import { registerMember } from "#discovery/rules/registration/register-member.ts";
+import { requireLive, requireOpen } from "#discovery/rules/token-state.ts";
 import { type Age, hasConvertedFields, upgradeRecord, upgradeReservations } from "#migrations/old-record.ts";
 import { catchRejection, NOW, newCompleteCluster, request, rules, TOKEN } from "../discovery/support/make.ts";
 import { listedMember, oldCluster, registeredMember } from "./support/old-registry.ts";

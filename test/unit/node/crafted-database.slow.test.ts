@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, test } from "vitest";
-import { createFile, PAGE_BYTES } from "#etcd-core/storage/sqlite-file.ts";
+import { createFile, PAGE_BYTES } from "#etcd-core/storage/sqlite/sqlite-file.ts";
 import { checkReceived } from "#etcd-core/storage/transfer/check-received.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 

@@ -5,7 +5,7 @@ import { globSync, openSync, readFileSync, truncateSync, writeSync } from "node:
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { openBackend } from "#etcd-core/storage/open-backend.ts";
-import type { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
+import type { SqliteBackend } from "#etcd-core/storage/sqlite/sqlite-backend.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createSnapFolder, fill } from "#test/unit/etcd-core/storage/support/files.ts";

@@ -10,7 +10,7 @@ import {
   type KeyState,
   type KeySummary,
 } from "#agent/rules/backups/restored-keys.ts";
-import { configureLoader } from "#etcd-core/storage/sqlite-file.ts";
+import { configureLoader } from "#etcd-core/storage/sqlite/sqlite-file.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { truncate } from "#lib/truncate.ts";
 

@@ -4,7 +4,7 @@
  */
 import { isIP } from "node:net";
 import { classifyReach, getUrlHost } from "#cli/doctor/hosts.ts";
-import { normalizeDnsName } from "#discovery/rules/domain-name.ts";
+import { normalizeDnsName } from "#discovery/rules/dns/domain-name.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { UsageError } from "#lib/errors.ts";
 

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
-import { isHostLabel } from "#discovery/rules/domain-name.ts";
+import { isHostLabel } from "#discovery/rules/dns/domain-name.ts";
 import { UsageError } from "#lib/errors.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import { duration, list, text, withoutVariable } from "#lib/flags/flags.ts";

@@ -1,6 +1,6 @@
 /** One look of `quorate token sync`: asks the client ports for their members, and then the members that those name. */
 
-import { formatEndpoint, parseEndpoints } from "#discovery/rules/endpoint.ts";
+import { formatEndpoint, parseEndpoints } from "#discovery/rules/dns/endpoint.ts";
 import type { SyncMember, SyncView } from "#discovery-api/messages/sync.ts";
 import { SYNC_VIEW, SYNC_VIEWS_MAX } from "#discovery-api/messages/sync-schemas.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";

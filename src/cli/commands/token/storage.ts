@@ -1,6 +1,6 @@
 /** `quorate token networks` shows who uses a service's storage, and `quorate token purge` deletes tokens in bulk. */
 import { defineCommand, printNote } from "#cli/support/command.ts";
-import { NETWORK_FILTERS, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
+import { NETWORK_FILTERS, PURGE_FILTERS } from "#discovery/rules/admin/admin-parameters.ts";
 import { PERMANENT_DELETION_RISK, UNLABELLED_PURGE_RISK } from "#discovery/rules/lifetime.ts";
 import {
   NETWORKS_MAX,

@@ -5,7 +5,7 @@ import { defineCommandGroup } from "#cli/support/command-group.ts";
 import type { Manual } from "#cli/support/manual.ts";
 import { JOIN_URL_FLAGS } from "#cli/support/open-signed-token.ts";
 import { createServiceClient, findReadableService, type ServiceValues } from "#cli/support/service-flags.ts";
-import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
+import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin/admin-parameters.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import type { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { buildTokenUrl, extractToken } from "#discovery-api/client/http/token-url.ts";

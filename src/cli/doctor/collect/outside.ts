@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import { ServerProbe } from "#cli/support/server-probe.ts";
-import { normalizeDnsName } from "#discovery/rules/domain-name.ts";
+import { normalizeDnsName } from "#discovery/rules/dns/domain-name.ts";
 import type { About } from "#discovery-api/messages/about.ts";
 import { Health } from "#etcd-api/proto/gen/health_pb.ts";
 import { RpcError } from "#etcd-api/proto/rpc-error.ts";

@@ -10,7 +10,7 @@ import {
   PERIODS,
   type Period,
   type ServiceActivity,
-} from "#discovery/rules/activity.ts";
+} from "#discovery/rules/admin/activity.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { formatRoughDuration } from "#lib/rough-duration.ts";

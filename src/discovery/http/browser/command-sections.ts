@@ -1,12 +1,12 @@
 /** The parts of a token's page that offer commands: start the members, use the cluster, and query DNS. */
 
 import { html } from "hono/html";
-import { listClientTargets } from "#discovery/rules/client-targets.ts";
+import { listMembersIn } from "#discovery/rules/admin/fleet.ts";
 import { isComplete, type TokenCluster } from "#discovery/rules/cluster.ts";
-import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
-import { isInOwnDomain } from "#discovery/rules/dns-token.ts";
-import { formatEndpoint, parseEndpoints } from "#discovery/rules/endpoint.ts";
-import { listMembersIn } from "#discovery/rules/fleet.ts";
+import { listClientTargets } from "#discovery/rules/dns/client-targets.ts";
+import { toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
+import { isInOwnDomain } from "#discovery/rules/dns/dns-token.ts";
+import { formatEndpoint, parseEndpoints } from "#discovery/rules/dns/endpoint.ts";
 import {
   type ClientEntry,
   listClientEntries,
@@ -22,17 +22,16 @@ import {
   getClientScheme,
   getPeerScheme,
   listKnownMembers,
+  planProxy,
 } from "./planned-members.ts";
-import { formatCheckCommands } from "./shell-commands.ts";
-import { renderClientCommands, renderJoinCommand } from "./signed-commands.ts";
+import { formatCheckCommands, formatProxyCommand } from "./shell-commands.ts";
 import {
-  buildProxyCommand,
   type CommandContext,
   chooseNameServer,
   formatQuorateCommand,
   listPublishedHosts,
-  listStartMethods,
   type StartCommand,
+  type StartMethod,
 } from "./start-commands.ts";
 
 export const DNS_IS_OFF = html`This service does not serve DNS. Its operator can turn that on with <code>--listen-dns</code>.`;
@@ -43,11 +42,10 @@ export const DNS_IS_OFF = html`This service does not serve DNS. Its operator can
  */
 export function renderStartSection(
   cluster: TokenCluster,
-  context: CommandContext,
+  offered: readonly StartMethod[],
   root: string,
 ): Markup | undefined {
-  if (cluster.kind === "signed") return renderJoinCommand(cluster, context, root);
-  const methods = listStartMethods(cluster, context).map(({ label, hint, guide, offers }) => {
+  const methods = offered.map(({ label, hint, guide, offers }) => {
     const id = toElementId(label);
     const link = guide && html` <a href="${root}docs/${guide[1]}">${guide[0]}</a>`;
     const advice = html`<p class="hint">${formatMessageHtml(hint)}${link}</p>`;
@@ -91,28 +89,25 @@ function toElementId(label: string): string {
   return label.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
 }
 
-/** Renders the command for a further machine of a complete open token or a DNS token. */
+/** Renders the command for a further machine. @param flags They lead the proxy to the cluster. */
 export function renderProxySection(
-  cluster: TokenCluster,
+  cluster: Followed,
   context: CommandContext,
+  flags: readonly string[],
   root: string,
 ): Markup | undefined {
-  if (cluster.kind === "signed" || !isComplete(cluster) || cluster.observation?.state === "superseded")
-    return undefined;
-  const command = buildProxyCommand(cluster, context);
-  if (command === undefined) return undefined;
+  if (cluster.observation?.state === "superseded") return undefined;
+  const proxy = planProxy(cluster, listKnownMembers(cluster, context.defaultClientPort));
+  const command = formatProxyCommand(`${formatQuorateCommand(context)} node`, flags, proxy, cluster.token);
   const usesTls = getPeerScheme(cluster) === "https" || getClientScheme(cluster) === "https";
   const certificates = html` It needs <a href="${root}docs/bootstrap/proxy#use-tls">its own certificates</a>.`;
-  const others = html`<p class="hint">This page lists neither this proxy nor etcd&rsquo;s own, because both read a complete token without registering. etcd&rsquo;s proxy only forwards the v2 API, and was removed in 3.6.</p>
-<p class="hint">Discovery cannot add a member to a running cluster. Use <a href="${root}docs/bootstrap/members#add-a-member"><code>etcdctl member add</code></a> for that.</p>`;
   return html`<p>A proxy gives a machine&rsquo;s applications a local address for the cluster. It stores no data and does not vote.${usesTls ? certificates : ""}</p>
-${copyable(command, "Copy the command for a proxy")}${cluster.kind === "open" ? others : ""}`;
+${copyable(command, "Copy the command for a proxy")}`;
 }
 
 /** Returns the next steps once all members are known. */
-export function renderUseSection(cluster: TokenCluster, context: CommandContext): Markup | undefined {
+export function renderUseSection(cluster: Followed, context: CommandContext): Markup | undefined {
   if (!isComplete(cluster)) return undefined;
-  if (cluster.kind === "signed") return renderClientCommands(cluster, context);
   const isSeen = cluster.observation?.seenAt !== undefined;
   const urls = isSeen
     ? listSeenClientUrls(cluster, listClientEntries(cluster))

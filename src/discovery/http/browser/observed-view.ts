@@ -1,7 +1,7 @@
 /** What has been seen of the cluster of an open token or a DNS token, for its own page and for the console. */
 
 import { html } from "hono/html";
-import { describeAnswers } from "#discovery/rules/fleet.ts";
+import { describeAnswers } from "#discovery/rules/admin/fleet.ts";
 import type { RunningCluster } from "#discovery-api/messages/admin-api.ts";
 import { adviseOnWrongFounder } from "#discovery-api/messages/boot-advice.ts";
 import type {

@@ -1,13 +1,14 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
 
 import { html, raw } from "hono/html";
+import { describeRunningCluster } from "#discovery/rules/admin/fleet.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { describeRunningCluster } from "#discovery/rules/fleet.ts";
 import { isFollowable } from "#discovery/rules/follow/known-members.ts";
 import { isSignedToken } from "#discovery/rules/signed/signed-only.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import type { MemberChange } from "#discovery-api/messages/token-status.ts";
+import { unreachable } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { findProgram } from "#lib/files/find-program.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
@@ -31,9 +32,12 @@ import { getQueryParameters } from "../parameters.ts";
 import { getDiscoveryUrl } from "../paths.ts";
 import type { V2Rejection } from "../responses.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
-import { renderClusterPage } from "./cluster-page.ts";
+import type { ClusterPageData } from "./cluster-parts.ts";
+import { renderDnsTokenPage } from "./dns-token-page.ts";
 import { type FilledForm, renderHomePage, renderMissingTokenPage } from "./home-page.ts";
 import { renderEditFailure, renderEditResult } from "./member-forms.ts";
+import { renderOpenTokenPage } from "./open-token-page.ts";
+import { renderSignedTokenPage } from "./signed-token-page.ts";
 
 /** The maximum number of live pages per cluster, which bounds the work for one change. Beyond it, a page reconnects. */
 const CLUSTER_STREAMS_MAX = 200;
@@ -161,8 +165,7 @@ export class BrowserPages {
     const { options, discovery, dns, follower, urls } = this.#services;
     const base = urls.getBaseUrl(c);
     discovery.tokens.onInterest(cluster);
-    return renderClusterPage({
-      cluster,
+    const view: Omit<ClusterPageData, "cluster"> = {
       observed: isFollowable(cluster) ? buildObservedStatus(this.#services, cluster) : undefined,
       running: describeRunningCluster(cluster, discovery.systemNow(), follower),
       base,
@@ -178,7 +181,17 @@ export class BrowserPages {
       dnsAddress: dns?.addresses[0],
       isInstalled: this.#isInstalled,
       now: discovery.systemNow(),
-    });
+    };
+    switch (cluster.kind) {
+      case "open":
+        return renderOpenTokenPage({ ...view, cluster });
+      case "dns":
+        return renderDnsTokenPage({ ...view, cluster });
+      case "signed":
+        return renderSignedTokenPage({ ...view, cluster });
+      default:
+        return unreachable(cluster);
+    }
   }
 
   #respond(c: HttpContext, content: PageContent, more?: Partial<Page>): Promise<Response> {

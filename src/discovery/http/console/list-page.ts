@@ -1,9 +1,9 @@
 /** The list of tokens, with its search and filters. */
 
 import { html } from "hono/html";
+import { describeRunningCluster, getRunningState, type Watcher } from "#discovery/rules/admin/fleet.ts";
 import { listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { getWantedSize, listCurrentVoters } from "#discovery/rules/current-members.ts";
-import { describeRunningCluster, getRunningState, type Watcher } from "#discovery/rules/fleet.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { assessTokenHealth, getPhase, type Phase } from "#discovery/rules/phase.ts";
 import { describeRoles } from "#discovery-api/messages/describe-roles.ts";

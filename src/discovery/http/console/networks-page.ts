@@ -1,9 +1,9 @@
 /** The page that lists the networks by their use of storage, and deletes their tokens in bulk after a preview. */
 
 import { html } from "hono/html";
-import { NETWORK_FILTERS, PURGE_FILTERS, TIME } from "#discovery/rules/admin-parameters.ts";
+import { NETWORK_FILTERS, PURGE_FILTERS, TIME } from "#discovery/rules/admin/admin-parameters.ts";
+import type { PurgeQuery } from "#discovery/rules/admin/purge.ts";
 import { PERMANENT_DELETION_RISK, UNLABELLED_PURGE_RISK } from "#discovery/rules/lifetime.ts";
-import type { PurgeQuery } from "#discovery/rules/purge.ts";
 import type { Caller } from "#discovery/rules/requests.ts";
 import {
   addPurgeCounts,

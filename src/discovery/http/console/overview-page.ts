@@ -3,7 +3,7 @@
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
 import { listServedZones } from "#discovery/config/zones.ts";
-import type { Period } from "#discovery/rules/activity.ts";
+import type { Period } from "#discovery/rules/admin/activity.ts";
 import { isLoopbackHost } from "#lib/local-host.ts";
 import { parsePemCertificates } from "#net/pki/key-pair.ts";
 import { badge, formatMessageHtml, type Markup, verdict } from "#net/web/components.ts";

@@ -1,9 +1,9 @@
 /** Selects the tokens for one page of the list, in the store's own order. */
 
 import { setImmediate } from "node:timers/promises";
-import { STATES } from "#discovery/rules/admin-parameters.ts";
+import { STATES } from "#discovery/rules/admin/admin-parameters.ts";
+import { parseSearch } from "#discovery/rules/admin/search-words.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
-import { parseSearch } from "#discovery/rules/search-words.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { type AttentionResult, rankAttention } from "./attention-scan.ts";
 

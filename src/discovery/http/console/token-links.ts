@@ -5,8 +5,8 @@
  */
 import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { getDnsLabel } from "#discovery/rules/dns-label.ts";
-import { isHashedLabel } from "#discovery/rules/domain-name.ts";
+import { getDnsLabel } from "#discovery/rules/dns/dns-label.ts";
+import { isHashedLabel } from "#discovery/rules/dns/domain-name.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 
 const CIPHER = "aes-256-gcm";

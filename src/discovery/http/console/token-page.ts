@@ -1,15 +1,16 @@
 /** One token in the console, and the pages that confirm its extension and deletion. */
 
 import { html } from "hono/html";
+import { describeAnswers, describeRunningCluster } from "#discovery/rules/admin/fleet.ts";
 import {
   getExpiry,
   isComplete,
+  isCustom,
   isPermanent,
   listProxies,
   type TokenCluster,
 } from "#discovery/rules/cluster.ts";
 import { hasReported, listCurrentMembers } from "#discovery/rules/current-members.ts";
-import { describeAnswers, describeRunningCluster } from "#discovery/rules/fleet.ts";
 import { isFollowable } from "#discovery/rules/follow/known-members.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
@@ -64,8 +65,7 @@ export function renderTokenPage(
       : undefined;
   const facts = Object.entries({
     Hash: hashToken(token),
-    Kind:
-      kind === "open" && cluster.isCustom ? "custom" : { open: "open", dns: "DNS", signed: "signed" }[kind],
+    Kind: isCustom(cluster) ? "custom" : { open: "open", dns: "DNS", signed: "signed" }[kind],
     Domain: settings.domain,
     "Created with key": renderSearchLink("key", createdBy),
     "Created from": renderSearchLink("from", createdFrom),

@@ -1,10 +1,10 @@
 /** Streams a registry from one store to another, and verifies the result. */
 
 import { hash } from "node:crypto";
-import { LASTING_RECORDS } from "#discovery/rules/activity.ts";
+import { LASTING_RECORDS } from "#discovery/rules/admin/activity.ts";
 import type { TokenRecord } from "#discovery/rules/cluster.ts";
-import { isCluster } from "#discovery/rules/cluster-rules.ts";
-import { isPaused, withPause } from "#discovery/rules/paused-token.ts";
+import { isPaused, withPause } from "#discovery/rules/registration/paused-token.ts";
+import { isCluster } from "#discovery/rules/token-state.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { isJsonObject } from "#lib/json-object.ts";
 import { plural } from "#lib/plural.ts";

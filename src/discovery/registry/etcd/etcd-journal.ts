@@ -6,7 +6,7 @@
  * therefore names the settings of all transfers since it was last written, and the journal begins there.
  */
 import type { Token } from "#discovery/rules/cluster.ts";
-import type { PublishedCluster } from "#discovery/rules/dns-records.ts";
+import type { PublishedCluster } from "#discovery/rules/dns/dns-records.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import type { TxnOperation } from "#etcd-api/client/keyspace.ts";
 import { SILENCE_MS_MAX } from "../front-ends.ts";

@@ -1,9 +1,9 @@
 /** The keys of a registry below its prefix. docs/internals/registry.md explains the design. */
 
 import { getExpiry, type Token, type TokenRecord } from "#discovery/rules/cluster.ts";
-import { isCluster } from "#discovery/rules/cluster-rules.ts";
-import { labelToKey, tokenToKey } from "#discovery/rules/dns-label.ts";
+import { labelToKey, tokenToKey } from "#discovery/rules/dns/dns-label.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
+import { isCluster } from "#discovery/rules/token-state.ts";
 import { type KeySpan, type KeyspacePair, prefixSpan, type TxnOperation } from "#etcd-api/client/keyspace.ts";
 import { reverseLabels } from "../sqlite/sqlite-rows.ts";
 import type { TokenEntry } from "./token-entry.ts";

@@ -1,9 +1,9 @@
 /** Reads all tokens of a registry a page at a time, and drops the tombstones among them. */
 import type { Token } from "#discovery/rules/cluster.ts";
-import { isCluster } from "#discovery/rules/cluster-rules.ts";
-import { isMintedToken } from "#discovery/rules/domain-name.ts";
+import { isMintedToken } from "#discovery/rules/dns/domain-name.ts";
 import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { rejectCursor } from "#discovery/rules/rejection.ts";
+import { isCluster } from "#discovery/rules/token-state.ts";
 import type {
   KeyspacePair,
   RangeQuery,

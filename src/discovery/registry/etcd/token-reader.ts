@@ -1,7 +1,7 @@
 /** Reads tokens in batches, and caches the newest version that a read, a write or the watch has returned. */
 import { LRUCache } from "lru-cache";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
+import { computeHashedLabel } from "#discovery/rules/dns/dns-label.ts";
 import type { KeyspacePair, RangeQuery, RangeResult } from "#etcd-api/client/keyspace.ts";
 import { createDamageError } from "../store.ts";
 import { Batcher } from "./batcher.ts";

@@ -5,9 +5,9 @@
 
 import type { Logger } from "pino";
 import type { Token, TokenMember, TokenRecord } from "#discovery/rules/cluster.ts";
-import { markResponseLost, markResponseSent } from "#discovery/rules/cluster-rules.ts";
-import { isMintedToken } from "#discovery/rules/domain-name.ts";
+import { isMintedToken } from "#discovery/rules/dns/domain-name.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
+import { markResponseLost, markResponseSent } from "#discovery/rules/registration/confirm-founder.ts";
 import type { TxnCondition } from "#etcd-api/client/keyspace.ts";
 import { hasCode } from "#lib/errors.ts";
 import type { Decide, Decision, Updated } from "../registry.ts";

@@ -14,7 +14,7 @@ import { rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { dirname, join } from "node:path";
 import type { Logger } from "pino";
-import { LAST_BACKUP } from "#discovery/rules/activity.ts";
+import { LAST_BACKUP } from "#discovery/rules/admin/activity.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { type ShortPath, shortenSocketPath } from "#lib/files/socket-file.ts";
 import { setPaused } from "../pause-tokens.ts";

@@ -4,7 +4,7 @@
  */
 import type Database from "better-sqlite3";
 import type { Token, TokenRecord } from "#discovery/rules/cluster.ts";
-import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import {

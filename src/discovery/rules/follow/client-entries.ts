@@ -1,7 +1,7 @@
 /** Selects the members that an observed token gives to clients, and the client URLs that say something about them. Pure. */
 import { isLocalHost } from "#lib/local-host.ts";
-import { isInOwnDomain } from "../dns-token.ts";
-import { type Endpoint, parseEndpoints } from "../endpoint.ts";
+import { isInOwnDomain } from "../dns/dns-token.ts";
+import { type Endpoint, parseEndpoints } from "../dns/endpoint.ts";
 import { getObservedCondition } from "./condition.ts";
 import { type Followed, type KnownMember, listKnownMembers } from "./known-members.ts";
 

@@ -1,9 +1,9 @@
 /** Warns where a token's client records may not lead to its cluster. It never says why an address has failed. Pure. */
 import { plural } from "#lib/plural.ts";
 import { truncate } from "#lib/truncate.ts";
-import { listClientTargets } from "../client-targets.ts";
-import { toPublishedCluster } from "../dns-records.ts";
-import { formatEndpoint, parseEndpoints } from "../endpoint.ts";
+import { listClientTargets } from "../dns/client-targets.ts";
+import { toPublishedCluster } from "../dns/dns-records.ts";
+import { formatEndpoint, parseEndpoints } from "../dns/endpoint.ts";
 import type { Rules } from "../rule-inputs.ts";
 import { listOwnClients } from "./client-entries.ts";
 import { getObservedCondition } from "./condition.ts";

@@ -3,8 +3,8 @@ import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { type DnsCluster, isComplete, type OpenCluster, type TokenRecord } from "../cluster.ts";
 import { findClusterId, listCurrentMembers } from "../current-members.ts";
-import { getDnsLabel } from "../dns-label.ts";
-import { type Endpoint, parseEndpoints } from "../endpoint.ts";
+import { getDnsLabel } from "../dns/dns-label.ts";
+import { type Endpoint, parseEndpoints } from "../dns/endpoint.ts";
 import type { ObservedMember } from "./observation.ts";
 
 /** A token that can have an observation. A signed token needs none, because its cluster reports. */

@@ -2,10 +2,10 @@
 import type { SyncMemory, SyncRequest, SyncResult, SyncView } from "#discovery-api/messages/sync.ts";
 import type { RunningPeer } from "#etcd-api/peers/choose-cluster.ts";
 import { toNumericId } from "#etcd-api/proto/member-id.ts";
-import { listClientTargets } from "../client-targets.ts";
 import { listCurrentMembers } from "../current-members.ts";
-import { toPublishedCluster } from "../dns-records.ts";
-import { type Endpoint, formatEndpoint, parseEndpoints } from "../endpoint.ts";
+import { listClientTargets } from "../dns/client-targets.ts";
+import { toPublishedCluster } from "../dns/dns-records.ts";
+import { type Endpoint, formatEndpoint, parseEndpoints } from "../dns/endpoint.ts";
 import { rejectRequest } from "../rejection.ts";
 import type { Rules } from "../rule-inputs.ts";
 import { listOwnClients } from "./client-entries.ts";

@@ -6,8 +6,8 @@
 import { createHash } from "node:crypto";
 import { RefusedError } from "#lib/errors.ts";
 import type { TokenCluster, TokenRecord } from "../cluster.ts";
-import { isCluster } from "../cluster-rules.ts";
 import type { SignedRequest } from "../requests.ts";
+import { isCluster } from "../token-state.ts";
 import { getStoredDescriptor, getStoredReport } from "./stored-messages.ts";
 
 /**

@@ -9,7 +9,7 @@ import { isUpgraded, locateSibling, NO_DEBUGGER_FLAG, withCompileCache } from "#
 import { BUCKETS, type RevisionId } from "../backend.ts";
 import { readFileConsistentIndex } from "../consistent-index.ts";
 import { compareRevisions } from "../revision-key.ts";
-import { FileContents, initializeFile, PAGE_BYTES } from "../sqlite-file.ts";
+import { FileContents, initializeFile, PAGE_BYTES } from "../sqlite/sqlite-file.ts";
 import { hasOneSchemaPage, isStandalone, SQLITE_HEADER_BYTES } from "./file-header.ts";
 
 export interface ReceivedFile {

@@ -8,7 +8,7 @@
 import { closeSync, openSync, read } from "node:fs";
 import { promisify } from "node:util";
 import { assert } from "#lib/assert.ts";
-import { damagedBackendError } from "../sqlite-failure.ts";
+import { damagedBackendError } from "../sqlite/sqlite-failure.ts";
 
 const readAt = promisify(read);
 

@@ -15,7 +15,7 @@ import {
   openBackend,
   prepareReceived,
 } from "#etcd-core/storage/open-backend.ts";
-import type { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
+import type { SqliteBackend } from "#etcd-core/storage/sqlite/sqlite-backend.ts";
 import { must } from "#lib/assert.ts";
 import { getRequestTimeoutMs } from "#node/replica/requests.ts";
 

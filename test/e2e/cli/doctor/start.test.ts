@@ -2,7 +2,7 @@
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import {
   DUPLICATE,

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { getGenerationPath } from "#etcd-core/storage/generations.ts";
 import { importBbolt } from "#etcd-core/storage/import-bbolt.ts";
 import { openBackend } from "#etcd-core/storage/open-backend.ts";
-import { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
+import { SqliteBackend } from "#etcd-core/storage/sqlite/sqlite-backend.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import {
   ETCDS,

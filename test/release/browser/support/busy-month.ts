@@ -1,7 +1,7 @@
 /** Stores a month of invented activity and outages in a SQLite registry, for the pages with charts. */
 import { join } from "node:path";
 import { openSqliteRegistry } from "#discovery/registry/sqlite/open-sqlite.ts";
-import { HOUR_MS, HOURS_MAX, type Interval, toDurationClass } from "#discovery/rules/activity.ts";
+import { HOUR_MS, HOURS_MAX, type Interval, toDurationClass } from "#discovery/rules/admin/activity.ts";
 
 export async function storeBusyMonth(dataDir: string): Promise<void> {
   const store = await openSqliteRegistry(join(dataDir, "registry.db"));

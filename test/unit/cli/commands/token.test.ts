@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { getRequestListener } from "@hono/node-server";
 import { expect, onTestFinished, test } from "vitest";
 import { formatTokenList } from "#cli/commands/token/text.ts";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 import type { CreatedToken } from "#discovery-api/client/client-types.ts";
 import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import type { TokenSummary } from "#discovery-api/messages/admin-api.ts";

@@ -10,7 +10,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { reportCluster } from "#agent/token/report-cluster.ts";
 import { openReportMemory } from "#agent/token/report-memory.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
 import { startServing } from "#discovery/server.ts";
 import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { createTokenService } from "#discovery-api/client/http/token-service.ts";

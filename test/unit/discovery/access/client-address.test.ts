@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { HttpContext } from "#discovery/http/context.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 import { ipv6Loopback, loopbackNetwork } from "#test/support/host/features.ts";
 import { requireFound } from "#test/support/lab/binaries.ts";
 import { fakeConnection } from "../http/harness.ts";

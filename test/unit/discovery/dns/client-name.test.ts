@@ -1,7 +1,7 @@
 /** The client records of a token, and `client.DOMAIN`, as a resolver and `?status` show them. */
 import { expect, test } from "vitest";
 import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
-import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
 import { listMembers, newDnsCluster } from "../support/make.ts";
 import { startService } from "../support/start-service.ts";
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { buildClusterRecords, listClusterNames, type Site } from "#discovery/dns/cluster-records.ts";
 import { isName } from "#discovery/dns/zone.ts";
 import type { OpenCluster } from "#discovery/rules/cluster.ts";
-import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 
 const site: Site = { origin: "t.zone", labels: "id", taken: new Set(["ns.t.zone"]), clientPort: 2379 };

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { MessageWriter } from "#discovery/dns/message.ts";
 import { FLAG, TYPE } from "#discovery/dns/protocol.ts";
-import type { RRset } from "#discovery/rules/dns-records.ts";
+import type { RRset } from "#discovery/rules/dns/dns-records.ts";
 
 const header = { id: 7, flags: FLAG.QR | FLAG.AA, opcode: 0, rcode: 0 };
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { getChildLabel, getParentDomain, isBelow, isName } from "#discovery/dns/zone.ts";
-import { isHostLabel } from "#discovery/rules/domain-name.ts";
+import { isHostLabel } from "#discovery/rules/dns/domain-name.ts";
 
 describe("isName", () => {
   const of63 = "a".repeat(63);

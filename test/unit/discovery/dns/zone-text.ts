@@ -4,7 +4,7 @@
  */
 import dnsPacket from "dns-packet";
 import { FLAG, TYPE } from "#discovery/dns/protocol.ts";
-import type { RRset } from "#discovery/rules/dns-records.ts";
+import type { RRset } from "#discovery/rules/dns/dns-records.ts";
 import { parseRecordType } from "./types.ts";
 
 const RCODES = ["NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "6", "7", "8", "NOTAUTH"];

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { formatTokenList } from "#cli/commands/token/text.ts";
 import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
 import type { TokenList } from "#discovery-api/messages/admin-api.ts";
 import { ANNOUNCEMENT_TTL_MS, type Health, type Report } from "#discovery-api/signed/messages.ts";
 import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";

@@ -2,11 +2,11 @@
 import { expect, test } from "vitest";
 import { formatTokenDetails, formatTokenList } from "#cli/commands/token/text.ts";
 import { startSession } from "#discovery/http/console/sign-in.ts";
+import type { TargetGroup } from "#discovery/rules/admin/scrape-targets.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { Followed } from "#discovery/rules/follow/known-members.ts";
 import type { Look, LookMemory } from "#discovery/rules/follow/observe.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
-import type { TargetGroup } from "#discovery/rules/scrape-targets.ts";
 import type { PurgeResult, TokenDetails, TokenList } from "#discovery-api/messages/admin-api.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { Member } from "#etcd-api/peers/member.ts";

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { editMemberList } from "#discovery/rules/dns-token.ts";
+import { editMemberList } from "#discovery/rules/dns/dns-token.ts";
 import { TokenClient } from "#discovery-api/client/token-client.ts";
 import type { MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { toHashedLabel } from "#discovery-api/signed/token-domain.ts";

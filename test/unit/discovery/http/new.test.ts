@@ -2,8 +2,8 @@
 import { describe, expect, test } from "vitest";
 import { NAMED_SETTINGS } from "#discovery/http/parameters.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
-import { requireLive } from "#discovery/rules/cluster-rules.ts";
 import { computeFootprint } from "#discovery/rules/footprint.ts";
+import { requireLive } from "#discovery/rules/token-state.ts";
 import { listClusters } from "../support/make.ts";
 import { OTHER_SETTINGS, SAMPLE_SETTINGS } from "../support/sample-settings.ts";
 import { fakeConnection, openHarness, readJson } from "./harness.ts";

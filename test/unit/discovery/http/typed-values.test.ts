@@ -1,7 +1,7 @@
 /** The parameters of `/new` and of a token's edits, with the accidents of typing. */
 import { expect, test } from "vitest";
 import { NEW_PARAMETERS } from "#discovery/http/new.ts";
-import { editMemberList } from "#discovery/rules/dns-token.ts";
+import { editMemberList } from "#discovery/rules/dns/dns-token.ts";
 import { parseKnownUrls } from "#discovery/rules/peer-url.ts";
 import { newDnsCluster, rules } from "../support/make.ts";
 import { form, openHarness } from "./harness.ts";

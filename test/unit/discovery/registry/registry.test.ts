@@ -4,17 +4,12 @@ import assert from "node:assert/strict";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Decide, ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import {
-  type RegistrationPlan,
-  registerMember,
-  requireLive,
-  requireOpen,
-  toDeletionTombstone,
-} from "#discovery/rules/cluster-rules.ts";
 import { createCluster, createCustomCluster } from "#discovery/rules/create-cluster.ts";
-import { tokenToKey } from "#discovery/rules/dns-label.ts";
-import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { tokenToKey } from "#discovery/rules/dns/dns-label.ts";
+import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
+import { type RegistrationPlan, registerMember } from "#discovery/rules/registration/register-member.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
+import { requireLive, requireOpen, toDeletionTombstone } from "#discovery/rules/token-state.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE, selectByStore } from "#test/support/test-store.ts";

@@ -6,18 +6,19 @@
 import { expect, test } from "vitest";
 import { findTokenProblem } from "#discovery/http/token-summary.ts";
 import type { SignedCluster, TokenRecord } from "#discovery/rules/cluster.ts";
-import { applyExpiry, type RuleOutcome } from "#discovery/rules/cluster-rules.ts";
 import {
   buildInitialClusterValue,
   countVacancies,
   findClusterId,
   listCurrentMembers,
 } from "#discovery/rules/current-members.ts";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
-import { isPaused, withPause } from "#discovery/rules/paused-token.ts";
 import { assessTokenHealth, getPhase } from "#discovery/rules/phase.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
+import { isPaused, withPause } from "#discovery/rules/registration/paused-token.ts";
+import { type RuleOutcome } from "#discovery/rules/registration/register-member.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
+import { applyExpiry } from "#discovery/rules/token-state.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import { buildNextReport } from "#discovery-api/client/signed/next-report.ts";
 import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";

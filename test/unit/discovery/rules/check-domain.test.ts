@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkDomain } from "#discovery/rules/domain-name.ts";
+import { checkDomain } from "#discovery/rules/dns/domain-name.ts";
 import { catchRejection } from "../support/make.ts";
 
 test("a domain needs to be within one of the allowed domains, so none is allowed by default", () => {

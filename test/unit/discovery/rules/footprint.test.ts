@@ -1,5 +1,6 @@
 /** Tests the size of each part of a token, and the token's protection from eviction and from a purge. */
 import { expect, test } from "vitest";
+import { evaluatePurge, parseNetworks } from "#discovery/rules/admin/purge.ts";
 import type {
   OpenCluster,
   SignedCluster,
@@ -7,9 +8,8 @@ import type {
   TokenCluster,
   TokenRecord,
 } from "#discovery/rules/cluster.ts";
-import { toDeletionTombstone } from "#discovery/rules/cluster-rules.ts";
 import { computeFootprint, estimateStoredBytes } from "#discovery/rules/footprint.ts";
-import { evaluatePurge, parseNetworks } from "#discovery/rules/purge.ts";
+import { toDeletionTombstone } from "#discovery/rules/token-state.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import {
   buildLongValue,

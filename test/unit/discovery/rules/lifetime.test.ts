@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { getExpiry, isPermanent, type OpenCluster } from "#discovery/rules/cluster.ts";
-import { registerMember } from "#discovery/rules/cluster-rules.ts";
-import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
 import { describeLifetime, extendCluster, LIFETIME_MS_MAX } from "#discovery/rules/lifetime.ts";
+import { registerMember } from "#discovery/rules/registration/register-member.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { catchRejection, HOUR_MS, NOW, newCluster, request, rules } from "../support/make.ts";
 

@@ -8,7 +8,7 @@ import {
   HOUR_MS,
   HOURS_MAX,
   toDurationClass,
-} from "#discovery/rules/activity.ts";
+} from "#discovery/rules/admin/activity.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { runToEnd } from "#lib/limits/steps.ts";

@@ -1,7 +1,7 @@
 /** Eviction by several front ends that share one simulated etcd. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { isCluster } from "#discovery/rules/token-state.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { must } from "#lib/assert.ts";

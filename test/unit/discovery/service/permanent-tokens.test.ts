@@ -1,7 +1,7 @@
 /** Tokens with a member list or a domain last until they are deleted, so their number is limited instead. */
 import { expect, onTestFinished, test } from "vitest";
+import { parseNetworks } from "#discovery/rules/admin/purge.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { parseNetworks } from "#discovery/rules/purge.ts";
 import type { CreateRequest } from "#discovery/rules/requests.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import { createDiscovery } from "#discovery/service/service.ts";

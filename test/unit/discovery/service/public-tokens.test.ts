@@ -2,8 +2,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { PUBLIC_TOKEN_BYTES_MAX } from "#discovery/config/limits.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { requireLive } from "#discovery/rules/cluster-rules.ts";
 import { estimateStoredBytes } from "#discovery/rules/footprint.ts";
+import { requireLive } from "#discovery/rules/token-state.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { verifyMessage } from "#discovery-api/signed/verify-message.ts";

@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { requireLive } from "#discovery/http/token.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 import { computeClusterId } from "#etcd-api/proto/member-id.ts";
 import { openHarness } from "../http/harness.ts";
 

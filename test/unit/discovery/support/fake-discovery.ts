@@ -15,9 +15,9 @@ import {
   type TokenCluster,
   type TokenMember,
 } from "#discovery/rules/cluster.ts";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
-import { getDnsLabel } from "#discovery/rules/dns-label.ts";
-import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { getDnsLabel } from "#discovery/rules/dns/dns-label.ts";
+import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 
 export interface CreateOptions {
   readonly size: number;

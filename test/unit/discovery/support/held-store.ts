@@ -3,7 +3,7 @@
 import type { Logger } from "pino";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import { tokenToKey } from "#discovery/rules/dns-label.ts";
+import { tokenToKey } from "#discovery/rules/dns/dns-label.ts";
 import { type Intercept, openTestRegistry } from "#test/support/test-store.ts";
 
 export class HeldStore {

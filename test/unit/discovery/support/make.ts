@@ -9,12 +9,13 @@ import type {
   TokenCluster,
   TokenRecord,
 } from "#discovery/rules/cluster.ts";
-import { registerMember, requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { createCluster } from "#discovery/rules/create-cluster.ts";
-import { requireEditable } from "#discovery/rules/dns-token.ts";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { requireEditable } from "#discovery/rules/dns/dns-token.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
+import { registerMember } from "#discovery/rules/registration/register-member.ts";
 import type { CreateRequest, ListedMember, RegisterRequest } from "#discovery/rules/requests.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
 

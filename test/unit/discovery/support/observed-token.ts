@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { vi } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { getDnsLabel } from "#discovery/rules/dns-label.ts";
+import { getDnsLabel } from "#discovery/rules/dns/dns-label.ts";
 import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
-import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
+import { computeHashedLabel } from "#discovery/rules/dns/dns-label.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { Random } from "#test/sim/random.ts";
 import { SEED } from "#test/support/seed.ts";

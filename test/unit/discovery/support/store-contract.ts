@@ -4,13 +4,14 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import type { StoreChange } from "#discovery/registry/store.ts";
 import type { OpenCluster, Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { confirmFounder, requireOpen, toTombstoneAt } from "#discovery/rules/cluster-rules.ts";
 import { createCluster, createCustomCluster } from "#discovery/rules/create-cluster.ts";
-import { editMemberList } from "#discovery/rules/dns-token.ts";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
-import { removeMember } from "#discovery/rules/remove-member.ts";
+import { editMemberList } from "#discovery/rules/dns/dns-token.ts";
+import { confirmFounder } from "#discovery/rules/registration/confirm-founder.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
+import { removeMember } from "#discovery/rules/registration/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
 import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
+import { requireOpen, toTombstoneAt } from "#discovery/rules/token-state.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import {

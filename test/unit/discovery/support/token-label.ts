@@ -3,7 +3,7 @@
  * service's own function.
  */
 import type { Token } from "#discovery/rules/cluster.ts";
-import { getDnsLabel } from "#discovery/rules/dns-label.ts";
+import { getDnsLabel } from "#discovery/rules/dns/dns-label.ts";
 import { must } from "#lib/assert.ts";
 
 export const getTokenLabel = (token: string): string =>

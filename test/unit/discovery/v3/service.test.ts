@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
 import { trackWatches, type Watches } from "#discovery/v3/watch-stream.ts";
 import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import {

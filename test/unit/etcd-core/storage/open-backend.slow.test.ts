@@ -13,7 +13,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { readConsistentIndex } from "#etcd-core/storage/consistent-index.ts";
 import { findNewestGeneration } from "#etcd-core/storage/generations.ts";
 import { installReceived, openBackend, prepareReceived } from "#etcd-core/storage/open-backend.ts";
-import type { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
+import type { SqliteBackend } from "#etcd-core/storage/sqlite/sqlite-backend.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createSnapFolder, fill, writeBbolt } from "./support/files.ts";

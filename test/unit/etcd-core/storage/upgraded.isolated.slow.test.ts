@@ -8,8 +8,8 @@ import type { Worker } from "node:worker_threads";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { getGenerationPath } from "#etcd-core/storage/generations.ts";
 import { importBbolt } from "#etcd-core/storage/import-bbolt.ts";
-import { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
-import { createFile } from "#etcd-core/storage/sqlite-file.ts";
+import { SqliteBackend } from "#etcd-core/storage/sqlite/sqlite-backend.ts";
+import { createFile } from "#etcd-core/storage/sqlite/sqlite-file.ts";
 import { isUpgraded, startThread } from "#lib/start-thread.ts";
 import { describeBackendContract } from "./support/contract.ts";
 

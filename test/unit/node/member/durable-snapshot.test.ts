@@ -1,7 +1,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
+import { SqliteBackend } from "#etcd-core/storage/sqlite/sqlite-backend.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { Lab, newCluster, write } from "./running.ts";
 

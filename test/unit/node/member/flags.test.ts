@@ -3,7 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { CompactionRequestSchema, PutRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { SnapshotFolder } from "#etcd-core/snap/snapshot-folder.ts";
-import { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
+import { SqliteBackend } from "#etcd-core/storage/sqlite/sqlite-backend.ts";
 import { FileWal } from "#etcd-core/wal/file-wal.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { failIfBootstrapped, joinCluster, Lab, LONG_ELECTION_TIMEOUT, newCluster, write } from "./running.ts";

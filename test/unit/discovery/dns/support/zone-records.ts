@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Responder } from "#discovery/dns/responder.ts";
 import { ZoneContents } from "#discovery/dns/transfer.ts";
 import type { Zone } from "#discovery/dns/zone.ts";
-import type { RRset } from "#discovery/rules/dns-records.ts";
+import type { RRset } from "#discovery/rules/dns/dns-records.ts";
 import type { FakeDiscovery } from "#test/unit/discovery/support/fake-discovery.ts";
 import { collectAll } from "#test/unit/discovery/support/make.ts";
 

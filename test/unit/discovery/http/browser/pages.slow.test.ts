@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { fakeConnection, type Harness, openHarness } from "#test/unit/discovery/http/harness.ts";

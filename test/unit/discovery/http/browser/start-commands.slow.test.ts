@@ -7,10 +7,12 @@ import { formatPlannedClientUrl, listKnownMembers } from "#discovery/http/browse
 import {
   type CommandContext,
   chooseNameServer,
-  listStartMethods,
+  listDnsMethods,
+  listUrlMethods,
   type StartCommand,
 } from "#discovery/http/browser/start-commands.ts";
 import type { DnsMember, MemberId, TokenCluster } from "#discovery/rules/cluster.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 import {
   BASE_URL,
   newCluster,
@@ -19,6 +21,12 @@ import {
   TOKEN,
   withRegistrations,
 } from "#test/unit/discovery/support/make.ts";
+
+function listStartMethods(cluster: TokenCluster, context: CommandContext) {
+  return cluster.kind === "dns"
+    ? listDnsMethods(cluster, context)
+    : listUrlMethods(requireOpen(cluster), context);
+}
 
 const context = {
   defaultClientPort: 2379,

@@ -2,7 +2,7 @@
 import { Resolver } from "node:dns/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
-import { addCounts, parseHour } from "#discovery/rules/activity.ts";
+import { addCounts, parseHour } from "#discovery/rules/admin/activity.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";

@@ -7,7 +7,7 @@ import { AttentionScan } from "#discovery/http/console/attention-scan.ts";
 import { startSession } from "#discovery/http/console/sign-in.ts";
 import type { ClusterPage } from "#discovery/registry/registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
+import { computeHashedLabel } from "#discovery/rules/dns/dns-label.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";

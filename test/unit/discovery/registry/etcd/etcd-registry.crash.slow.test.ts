@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { copyRegistry } from "#discovery/registry/copy/copy-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
 import type { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { ETCD } from "#test/unit/discovery/support/crashable-store.ts";

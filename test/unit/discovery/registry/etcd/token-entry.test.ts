@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { getEntryCluster, parseEntry } from "#discovery/registry/etcd/token-entry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
+import { requireOpen } from "#discovery/rules/token-state.ts";
 import { listMembers, newCompleteCluster, newDnsCluster, TOKEN } from "#test/unit/discovery/support/make.ts";
 
 const record = { format: 2, index: 5, writes: ["a.1"], state: newCompleteCluster(3) };

@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { Token, TokenRecord } from "#discovery/rules/cluster.ts";
-import { getCluster } from "#discovery/rules/cluster-rules.ts";
+import { getCluster } from "#discovery/rules/token-state.ts";
 import { Random } from "#test/sim/random.ts";
 import { SEED } from "#test/support/seed.ts";
 import { FULL_RECORDS, OTHER_RECORDS } from "#test/unit/discovery/support/full-records.ts";

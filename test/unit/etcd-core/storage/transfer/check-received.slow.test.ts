@@ -4,7 +4,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, test } from "vitest";
 import { encodeUint64 } from "#etcd-core/storage/revision-key.ts";
-import { createFile, PAGE_BYTES } from "#etcd-core/storage/sqlite-file.ts";
+import { createFile, PAGE_BYTES } from "#etcd-core/storage/sqlite/sqlite-file.ts";
 import { checkReceived, findDefect } from "#etcd-core/storage/transfer/check-received.ts";
 import { createSnapFolder } from "#test/unit/etcd-core/storage/support/files.ts";
 

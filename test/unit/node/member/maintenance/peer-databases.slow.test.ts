@@ -1,8 +1,8 @@
 /** The format in which a leader sends its database, and how long it holds the view. */
 import { expect, onTestFinished, test } from "vitest";
 import { getGenerationPath } from "#etcd-core/storage/generations.ts";
-import { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
-import { createFile } from "#etcd-core/storage/sqlite-file.ts";
+import { SqliteBackend } from "#etcd-core/storage/sqlite/sqlite-backend.ts";
+import { createFile } from "#etcd-core/storage/sqlite/sqlite-file.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { PeerDatabases } from "#node/member/maintenance/peer-databases.ts";
 import { createSnapFolder } from "#test/unit/etcd-core/storage/support/files.ts";

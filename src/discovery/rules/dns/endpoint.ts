@@ -1,0 +1,47 @@
+/** A member's URL as DNS can express it. Pure. */
+import ipaddr from "ipaddr.js";
+import { joinHostPort } from "#lib/host-port.ts";
+import type { Scheme } from "../cluster.ts";
+import { HOST_LABELS_MAX } from "./domain-name.ts";
+
+/** Splits a peer URL. `new URL` would change the case of the host, and peers compare URLs as text. */
+const PEER_URL = /^(https?):\/\/(?:\[([^\]]+)\]|([\w.-]{1,254})):(\d{1,5})\/?$/i;
+
+export interface Endpoint {
+  readonly scheme: Scheme;
+  readonly port: number;
+  /** A name in its original case, or an address in its shortest form. */
+  readonly host: string;
+  readonly isAddress: boolean;
+}
+
+/** Cached, because each look at a cluster compares the URLs of all its members. */
+const parsed = new WeakMap<readonly string[], readonly Endpoint[]>();
+
+/** Parses the URLs, and skips those that DNS cannot express. */
+export function parseEndpoints(urls: readonly string[]): readonly Endpoint[] {
+  const endpoints = parsed.get(urls) ?? urls.flatMap(parseEndpoint);
+  parsed.set(urls, endpoints);
+  return endpoints;
+}
+
+function parseEndpoint(url: string): Endpoint[] {
+  const [, scheme, v6, host = "", portText] = PEER_URL.exec(url) ?? [];
+  const port = Number(portText);
+  if (scheme === undefined || port < 1 || port > 65_535) return [];
+  const rest = { scheme: scheme.toLowerCase() === "https" ? "https" : "http", port } as const;
+  if (v6 !== undefined) {
+    // An address with a zone (`fe80::1%eth0`) means nothing on another machine.
+    if (v6.includes("%") || !ipaddr.IPv6.isValid(v6)) return [];
+    return [{ ...rest, host: ipaddr.process(v6).toString(), isAddress: true }];
+  }
+  // Test the pattern first, because ipaddr.js builds an error with a stack trace for a host name, which is slow.
+  if (/^[\d.]+$/.test(host) && ipaddr.IPv4.isValidFourPartDecimal(host))
+    return [{ ...rest, host, isAddress: true }];
+  const name = host.replace(/\.$/, "");
+  return name.split(".").length <= HOST_LABELS_MAX ? [{ ...rest, host: name, isAddress: false }] : [];
+}
+
+export function formatEndpoint({ scheme, host, port }: Endpoint): string {
+  return `${scheme}://${joinHostPort(host, port)}`;
+}

@@ -1,0 +1,328 @@
+/**
+ * The SQLite file of a backend: one table for revisions and one for the items of the small buckets.
+ *
+ * Revisions get row numbers in insertion order, and an index maps main and sub to the row. With a million values of 290
+ * bytes, a put takes 1.6 µs, a random read 7 µs and a scan 1.5 µs a row. With main and sub as the primary key,
+ * reading a 64 KiB value took 240 µs instead of 28. Larger pages made reads slower and nothing faster.
+ */
+import { closeSync, openSync } from "node:fs";
+import Database from "better-sqlite3";
+import { assert, must } from "#lib/assert.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import {
+  type BackendBucket,
+  type BucketEntry,
+  type RevisionId,
+  SQLITE_FORMAT,
+  type StoredRevision,
+  type ValueLifetime,
+} from "../backend.ts";
+import type { BackendContents, RevisionSize } from "../contents.ts";
+import { damagedBackendError, wrapSqliteError } from "./sqlite-failure.ts";
+
+export const PAGE_BYTES = 4096;
+
+/** "quor", stored in the file header. */
+const APPLICATION_ID = 0x7175_6f72;
+
+/** A member rejects a received file unless its schema has exactly this text. A change needs a new `SQLITE_FORMAT`. */
+const SCHEMA = `
+  CREATE TABLE revision (
+    number INTEGER PRIMARY KEY,
+    main INTEGER NOT NULL,
+    sub INTEGER NOT NULL,
+    tombstone INTEGER NOT NULL,
+    value BLOB NOT NULL
+  ) STRICT;
+  CREATE UNIQUE INDEX revision_by_id ON revision (main, sub);
+  CREATE TABLE item (
+    bucket TEXT NOT NULL,
+    key BLOB NOT NULL,
+    value BLOB NOT NULL,
+    PRIMARY KEY (bucket, key)
+  ) STRICT, WITHOUT ROWID;
+`;
+
+/**
+ * The page cache of each connection, which holds the upper tree levels. Mapping the file would cut an uncached read
+ * from 7 µs to 5, but the scan at start-up would make the whole file resident.
+ */
+const CACHE_KIB = 4 * 1024;
+/** SQLite truncates its log to this size after a large transaction. */
+const LOG_BYTES_KEPT = 64 * 1024 * 1024;
+
+/** Scans read the table in slices of at most this many rows. */
+const SLICE_ROWS_MAX = 1000;
+/** A slice exceeds this size only if it has a single row. */
+const SLICE_BYTES_MAX = 1024 * 1024;
+
+/**
+ * Aggregates a slice into one row, with the numbers as text and the values as one blob. A million revisions take 0.6 s
+ * this way, 1.6 s row by row and 2.5 s with an iterator, mostly for allocations. Casting a blob to text and back
+ * preserves its bytes in a UTF-8 database.
+ */
+const ROWS = "FROM revision WHERE number >= ? ORDER BY number LIMIT ?";
+const VALUES = `SELECT CAST(group_concat(value, '') AS BLOB) FROM (SELECT value ${ROWS})`;
+/** The length is taken in the inner query, where SQLite need not read the value for it. */
+const NUMBERS = `SELECT max(number), group_concat(main), group_concat(mark), group_concat(bytes)
+  FROM (SELECT number, main, sub * 2 + tombstone AS mark, length(value) AS bytes ${ROWS})`;
+
+interface Slice {
+  readonly revisions: readonly StoredRevision[];
+  /** The row number at which the next slice starts. */
+  readonly next: number;
+  /** The memory of all values. */
+  readonly buffer?: ArrayBuffer;
+}
+
+type NoRows = readonly [last: null];
+type Numbers = readonly [last: number, mains: string, marks: string, lengths: string];
+
+/** Owner only, as in etcd, because the file holds credentials and private data. SQLite's log inherits the mode. */
+const MODE = 0o600;
+
+/** Creates a zero-length file for SQLite to fill. @throws a system error if the file exists. */
+export function createEmpty(path: string): void {
+  closeSync(openSync(path, "wx", MODE));
+}
+
+/** Creates an empty database, which is not durable until `syncPath`. @throws EnvironmentError */
+export function createFile(path: string): void {
+  withSqliteErrors(path, () => {
+    createEmpty(path);
+    const db = new Database(path);
+    try {
+      initializeFile(db);
+    } finally {
+      db.close();
+    }
+  });
+}
+
+/** Gives an empty database its header and schema. */
+export function initializeFile(db: Database.Database): void {
+  db.pragma(`page_size = ${PAGE_BYTES}`);
+  configureLoader(db);
+  db.pragma(`application_id = ${APPLICATION_ID}`);
+  db.pragma(`user_version = ${SQLITE_FORMAT}`);
+  db.exec(SCHEMA);
+}
+
+/** @throws EnvironmentError backend_damaged, backend_newer … */
+export function openFile(path: string, mode: "read" | "write"): Database.Database {
+  return withSqliteErrors(path, () => {
+    const db = new Database(path, { readonly: mode === "read", fileMustExist: true });
+    try {
+      checkFormat(db, path);
+      db.pragma(`cache_size = -${CACHE_KIB}`);
+      db.pragma("temp_store = MEMORY");
+      return db;
+    } catch (error) {
+      db.close();
+      throw error;
+    }
+  });
+}
+
+/**
+ * Configures the only writing connection. A commit goes to SQLite's log without a sync, and a checkpoint syncs the log
+ * first. A power failure therefore loses only whole commits, newest first.
+ */
+export function configureWriter(db: Database.Database, unsafeNoFsync: boolean): void {
+  // The switch changes a few bytes of the header. It must not use a journal file, because after a crash, nobody could
+  // read the database until a writer had rolled that journal back.
+  if (db.pragma("journal_mode", { simple: true }) !== "wal") db.pragma("journal_mode = MEMORY");
+  db.pragma("journal_mode = WAL");
+  db.pragma(`synchronous = ${unsafeNoFsync ? "OFF" : "NORMAL"}`);
+  // The writer decides when to checkpoint.
+  db.pragma("wal_autocheckpoint = 0");
+  db.pragma(`journal_size_limit = ${LOG_BYTES_KEPT}`);
+}
+
+/** Configures a bulk load into a file that is not in use yet. Call `syncPath` afterwards. */
+export function configureLoader(db: Database.Database): void {
+  // better-sqlite3 runs SQLite in its defensive mode, which silently ignores OFF. New pages need no journal anyway.
+  db.pragma("journal_mode = MEMORY");
+  db.pragma("synchronous = OFF");
+}
+
+function checkFormat(db: Database.Database, path: string): void {
+  const pragma = (name: string): number => Number(db.pragma(name, { simple: true }));
+  if (pragma("application_id") !== APPLICATION_ID)
+    throw damagedBackendError(path, "it is not a quorate database");
+  if (pragma("user_version") !== SQLITE_FORMAT)
+    throw new EnvironmentError(
+      "newer_database",
+      `v3 database ${path}: it has format ${pragma("user_version")}, but this version supports format ${SQLITE_FORMAT}`,
+      { advice: "upgrade quorate" },
+    );
+}
+
+/** Reads the committed contents of a file. */
+export class FileContents implements BackendContents {
+  readonly #path: string;
+  readonly #beforeSlice: () => void;
+  readonly #value: Database.Statement<[number, number], Buffer>;
+  readonly #last: Database.Statement<[], RevisionId>;
+  readonly #numberFrom: Database.Statement<[number, number], number>;
+  readonly #values: Database.Statement<[number, number], Buffer<ArrayBuffer>>;
+  readonly #sizes: Database.Statement<[number, number], Numbers | NoRows>;
+  /**
+   * The row limit for the next slice: the number of rows that would have filled the previous slice, but at most twice
+   * as many as that slice had.
+   */
+  #sliceRows = SLICE_ROWS_MAX;
+  readonly #item: Database.Statement<[string, Uint8Array], Buffer>;
+  readonly #items: Database.Statement<[string], readonly [Buffer, Buffer]>;
+  /** Runs both queries of a slice in one transaction, so that a concurrent delete cannot come between them. */
+  readonly #slice: (number: number) => Slice;
+
+  /** @param beforeSlice May throw to cancel a scan. */
+  constructor(db: Database.Database, path: string, beforeSlice: () => void = () => {}) {
+    this.#path = path;
+    this.#beforeSlice = beforeSlice;
+    this.#slice = db.transaction((number: number) => this.#readSlice(number));
+    this.#value = db
+      .prepare<[number, number], Buffer>("SELECT value FROM revision WHERE main = ? AND sub = ?")
+      .pluck();
+    this.#last = db.prepare("SELECT main, sub FROM revision ORDER BY number DESC LIMIT 1");
+    this.#numberFrom = db
+      .prepare<[number, number], number>(
+        "SELECT number FROM revision WHERE (main, sub) >= (?, ?) ORDER BY main, sub LIMIT 1",
+      )
+      .pluck();
+    this.#values = db.prepare<[number, number], Buffer<ArrayBuffer>>(VALUES).pluck();
+    this.#sizes = db.prepare<[number, number], Numbers | NoRows>(NUMBERS).raw();
+    this.#item = db
+      .prepare<[string, Uint8Array], Buffer>("SELECT value FROM item WHERE bucket = ? AND key = ?")
+      .pluck();
+    this.#items = db
+      .prepare<[string], readonly [Buffer, Buffer]>(
+        "SELECT key, value FROM item WHERE bucket = ? ORDER BY key",
+      )
+      .raw();
+  }
+
+  getRevision(main: number, sub: number): Uint8Array | undefined {
+    return withSqliteErrors(this.#path, () => this.#value.get(main, sub));
+  }
+
+  readLastRevision(): RevisionId | undefined {
+    return withSqliteErrors(this.#path, () => this.#last.get());
+  }
+
+  /** Returns one slice that starts at `from`. It is empty at the end of the table. */
+  readSliceFrom(from: RevisionId): readonly StoredRevision[] {
+    return withSqliteErrors(this.#path, () => {
+      const first = this.#numberFrom.get(from.main, from.sub);
+      return first === undefined ? [] : this.#slice(first).revisions;
+    });
+  }
+
+  *revisions(fromMain = 0, lifetime: ValueLifetime = "owned"): Generator<StoredRevision> {
+    const first = withSqliteErrors(this.#path, () => this.#numberFrom.get(fromMain, 0));
+    for (let next = first ?? Number.MAX_SAFE_INTEGER; ; ) {
+      const from = next;
+      this.#beforeSlice();
+      const slice = withSqliteErrors(this.#path, () => this.#slice(from));
+      if (slice.revisions.length === 0) return;
+      yield* slice.revisions;
+      // Free the slice now. The garbage collector would let dozens pile up, and each new slice would need fresh pages
+      // from the kernel.
+      if (lifetime === "borrowed") slice.buffer?.transfer(0);
+      next = slice.next;
+    }
+  }
+
+  *revisionSizes(): Generator<RevisionSize> {
+    for (let next = 0; ; ) {
+      this.#beforeSlice();
+      const from = next;
+      const row = withSqliteErrors(this.#path, () => this.#sizes.get(from, SLICE_ROWS_MAX));
+      if (row === undefined || row[0] === null) return;
+      yield* parseSizes(row);
+      next = row[0] + 1;
+    }
+  }
+
+  get(bucket: BackendBucket, key: Uint8Array): Uint8Array | undefined {
+    return withSqliteErrors(this.#path, () => this.#item.get(bucket, key));
+  }
+
+  entries(bucket: BackendBucket): readonly BucketEntry[] {
+    return withSqliteErrors(this.#path, () =>
+      this.#items.all(bucket).map(([key, value]) => [decodeLatin1(key), value] as const),
+    );
+  }
+
+  #readSlice(number: number): Slice {
+    const row = this.#sizes.get(number, this.#sliceRows);
+    if (row === undefined || row[0] === null) return { revisions: [], next: number };
+    const sizes = parseSizes(row);
+    const rows = countFittingRows(sizes);
+    const bytes = this.#values.get(number, rows) ?? Buffer.alloc(0);
+    let at = 0;
+    const revisions = sizes.slice(0, rows).map(({ main, sub, isTombstone, valueBytes }) => {
+      at += valueBytes;
+      return { main, sub, isTombstone, value: bytes.subarray(at - valueBytes, at) };
+    });
+    const fittingRows = Math.floor((rows * SLICE_BYTES_MAX) / Math.max(at, 1));
+    assert(at === bytes.length, () => `${this.#path} returned ${bytes.length} bytes of ${at}`);
+    this.#sliceRows = Math.max(1, Math.min(fittingRows, rows * 2, SLICE_ROWS_MAX));
+    const next = rows === sizes.length ? row[0] + 1 : this.#findRowAfter(revisions);
+    return { revisions, next, buffer: bytes.buffer };
+  }
+
+  /** Returns the number of the row after the last of `revisions`. */
+  #findRowAfter(revisions: readonly RevisionId[]): number {
+    const { main, sub } = must(revisions.at(-1), () => "a slice has no revisions");
+    return must(this.#numberFrom.get(main, sub + 1), () => `no revision follows ${main}/${sub}`);
+  }
+}
+
+/** Opens the file for the duration of `read`, which must be synchronous. Throws the same errors as `openFile`. */
+export function readSqlite<T>(path: string, read: (contents: FileContents) => T): T {
+  const db = openFile(path, "read");
+  try {
+    return read(new FileContents(db, path));
+  } finally {
+    db.close();
+  }
+}
+
+/** Returns how many of the rows fit into one slice, at least one. */
+function countFittingRows(sizes: readonly RevisionSize[]): number {
+  let bytes = 0;
+  const beyond = sizes.findIndex(({ valueBytes }) => {
+    bytes += valueBytes;
+    return bytes > SLICE_BYTES_MAX;
+  });
+  return beyond === -1 ? sizes.length : Math.max(beyond, 1);
+}
+
+function parseSizes([, mains, marks, lengths]: Numbers): RevisionSize[] {
+  const eachMark = parseNumbers(marks);
+  const eachLength = parseNumbers(lengths);
+  return parseNumbers(mains).map((main, i) => {
+    const mark = eachMark[i] ?? 0;
+    return { main, sub: Math.floor(mark / 2), isTombstone: mark % 2 === 1, valueBytes: eachLength[i] ?? 0 };
+  });
+}
+
+/** Parses a comma-separated list. Unlike `split`, the JSON parser does not create a string for each number. */
+const parseNumbers = (list: string): number[] => JSON.parse(`[${list}]`) as number[];
+
+/** Turns SQLite and file system errors into EnvironmentErrors. */
+export function withSqliteErrors<T>(path: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    throw wrapSqliteError(path, error);
+  }
+}
+
+/** Loads SQLite's native addon, which the library would otherwise load with the first database. */
+export function loadSqlite(): void {
+  new Database(":memory:").close();
+}
