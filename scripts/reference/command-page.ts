@@ -1,6 +1,7 @@
 /** Builds the reference page of a command that uses quorate's own flag syntax, as a list of Markdown blocks. */
+
+import { AGENT_FLAGS } from "#agent/cli/support/open-agents.ts";
 import { formatCommandLists, type Manual, type ManualEntry } from "#cli/support/manual.ts";
-import { AGENT_FLAGS } from "#cli/support/open-agents.ts";
 import { SERVICE_FLAGS } from "#cli/support/service-flags.ts";
 import { type FlagTable, listFlagVariables, mergeFlagGroups } from "#lib/flags/flags.ts";
 import { code, codeBlock, flagTable, prose, toSentence, unindent } from "./markdown.ts";

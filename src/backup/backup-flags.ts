@@ -2,7 +2,7 @@
 
 import { UsageError } from "#lib/errors.ts";
 import { UNEXPANDED } from "#lib/flags/check-text.ts";
-import { type Flag, text, withoutVariable } from "#lib/flags/flags.ts";
+import { type Flag, integer, text, withoutVariable } from "#lib/flags/flags.ts";
 
 /** The value of `--backup-to` that switches backups off on purpose. */
 export const NO_BACKUPS = "none";
@@ -99,3 +99,8 @@ export function sourceFlag(help: string): Flag<string> {
   const parse = (given: string): string => (given === NO_BACKUPS ? "" : flag.parse(given));
   return withoutVariable({ ...flag, acceptsEmpty: true, parse, fallbackVariable: "QUORATE_BACKUP_TO" });
 }
+
+export const REVISION_FLAG = withoutVariable({
+  ...integer("go back to exactly this revision, instead of to a time", 0, 1, Number.MAX_SAFE_INTEGER),
+  shown: "",
+});

@@ -7,9 +7,10 @@ import {
   findUnknownVariables,
   type UnknownVariable,
 } from "#cli/support/unknown-variables.ts";
-import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, RefusedError, UsageError } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
+import { loadAgent } from "./support/load-agent.ts";
 import { formatManual, type Manual, type ManualEntry } from "./support/manual.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
@@ -39,27 +40,27 @@ export const CLI_COMMANDS: CommandLoaders = {
   join: {
     group: "Run a cluster",
     summary: "run etcd as a member of a secure, self-healing cluster",
-    load: async () => (await import("./commands/join.ts")).join,
+    load: async () => (await loadAgent("join")).join,
   },
   restart: {
     group: "Run a cluster",
     summary: "apply a new setting or version, one machine at a time",
-    load: async () => (await import("./commands/restart.ts")).restart,
+    load: async () => (await loadAgent("restart")).restart,
   },
   leave: {
     group: "Run a cluster",
     summary: "remove a member before its machine stops",
-    load: async () => (await import("./commands/leave.ts")).leave,
+    load: async () => (await loadAgent("leave")).leave,
   },
   resize: {
     group: "Run a cluster",
     summary: "grow or shrink a running cluster",
-    load: async () => (await import("./commands/resize.ts")).resize,
+    load: async () => (await loadAgent("resize")).resize,
   },
   adopt: {
     group: "Run a cluster",
     summary: "create a signed token for a running cluster",
-    load: async () => (await import("./commands/adopt/adopt.ts")).adopt,
+    load: async () => (await loadAgent("adopt")).adopt,
   },
   discover: {
     group: "Run a cluster",
@@ -79,12 +80,12 @@ export const CLI_COMMANDS: CommandLoaders = {
   credentials: {
     group: "Use and repair a cluster",
     summary: "create a client certificate for an application",
-    load: async () => (await import("./commands/credentials.ts")).credentials,
+    load: async () => (await loadAgent("credentials")).credentials,
   },
   status: {
     group: "Use and repair a cluster",
     summary: "show the health of a cluster and each of its machines",
-    load: async () => (await import("./commands/status.ts")).status,
+    load: async () => (await loadAgent("status")).status,
   },
   doctor: {
     group: "Use and repair a cluster",
@@ -94,17 +95,17 @@ export const CLI_COMMANDS: CommandLoaders = {
   recover: {
     group: "Use and repair a cluster",
     summary: "recover a cluster that has lost its quorum or its machines",
-    load: async () => (await import("./commands/recover.ts")).recover,
+    load: async () => (await loadAgent("recover")).recover,
   },
   backup: {
     group: "Use and repair a cluster",
     summary: "take, list and fetch a cluster's backups",
-    load: async () => (await import("./commands/backup.ts")).backup,
+    load: async () => (await loadAgent("backup")).backup,
   },
   restore: {
     group: "Use and repair a cluster",
     summary: "bring keys back, or take a cluster back to an earlier moment",
-    load: async () => (await import("./commands/restore.ts")).restore,
+    load: async () => (await loadAgent("restore")).restore,
   },
   token: {
     group: "Operate the discovery service",
@@ -171,12 +172,17 @@ async function listUnknownVariables(
   const getVariableFlags = (each: Command): Manual["flags"] => each.variableFlags ?? each.flags;
   if (findUnknownVariables(process.env, [getVariableFlags(command)]).length === 0) return [];
   const all = await Promise.all(
-    Object.values(commands).map(async ({ load }) => getVariableFlags(await load())),
+    Object.values(commands).map(({ load }) => load().then(getVariableFlags, ignoreMissingAgent)),
   );
   return findUnknownVariables(process.env, all).map((name) => ({
     name,
     warning: describeUnknownVariable(name, all),
   }));
+}
+
+function ignoreMissingAgent(error: unknown): Manual["flags"] {
+  if (hasCode(error, "agent_missing")) return {};
+  throw error;
 }
 
 /**

@@ -249,6 +249,7 @@ type ToolCode =
   | "not_restored"
   | "rotation_incomplete"
   | "agent_failed"
+  | "agent_missing"
   | "address_unreachable"
   | "agent_unreachable"
   | "peers_proxied"

@@ -44,9 +44,7 @@ export interface LocalClusterOptions extends PlanOptions {
   readonly given: ReadonlySet<string>;
   /** Additional flags for every member. */
   readonly flags: readonly string[];
-  /**
-   * Required for a signed cluster. The caller supplies it, so that `startCluster` does not load the certificate code.
-   */
+  /** Required for a signed or restored cluster. It comes from the agent. */
   readonly access?: LocalClusterAccess | undefined;
   /** The limit for each wait. The default is `TIMEOUT_MS` of the supervisor. */
   readonly timeoutMs?: number | undefined;

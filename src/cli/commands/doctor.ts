@@ -1,6 +1,5 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
 
-import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { chooseTls } from "#cli/doctor/choose-tls.ts";
 import { diagnose } from "#cli/doctor/diagnose.ts";
 import type { LocalService } from "#cli/doctor/diagnose-service.ts";
@@ -26,8 +25,7 @@ import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { TlsFiles } from "#net/pki/tls.ts";
 import { defineCommand } from "../support/command.ts";
 import { chooseServiceAddress, InstalledService } from "../support/installed-service.ts";
-import { PEER_TLS_FLAGS } from "../support/open-agents.ts";
-import { JOIN_URL_FLAGS } from "../support/open-signed-token.ts";
+import { JOIN_URL_FLAGS, PEER_TLS_FLAGS } from "../support/open-signed-token.ts";
 
 const FLAGS = {
   Output: {
@@ -94,7 +92,7 @@ export const doctor = defineCommand({
     if ((certFile === "") !== (keyFile === "")) throw new UsageError("--cert and --key must be set together");
     if ((values.peerCert === "") !== (values.peerKey === ""))
       throw new UsageError("--peer-cert and --peer-key must be set together");
-    const subject = readSubject(targets, afterDashes, process.env);
+    const subject = await readSubject(targets, afterDashes, process.env);
     const hasTarget = args.length + subject.nodes.length > 0 || usesVariables;
     const installed = hasTarget ? undefined : InstalledService.find();
     const units = subject.services.map(inspectServiceUnit);
@@ -112,7 +110,6 @@ export const doctor = defineCommand({
         serviceTls: getDiscoveryTlsFiles(values),
         peerTls: { caFile: values.peerCacert, certFile: values.peerCert, keyFile: values.peerKey },
         findPrevious: (joinUrl) => findPreviousJoinUrl(process.env, joinUrl),
-        openAgents: (key, dataDir) => openAgentAccess(key, { ...values, dataDir }),
       },
       services,
     );

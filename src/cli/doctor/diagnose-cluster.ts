@@ -1,12 +1,10 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
-import type { AgentAccess } from "#agent/api/operator-access.ts";
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
 import { parseClusterId } from "#discovery-api/client/token-peers.ts";
 import { fingerprintMembers } from "#discovery-api/signed/members.ts";
 import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
-import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
@@ -51,8 +49,6 @@ export interface DiagnoseOptions {
   readonly insecureDiscovery?: boolean;
   /** Returns the join URL that the given one is replacing. */
   readonly findPrevious?: (joinUrl: string) => string | undefined;
-  /** Prepares access to a cluster's agents. @param dataDir The examined member's data directory, or empty. */
-  readonly openAgents: (key: TokenKey, dataDir: string) => Promise<AgentAccess>;
 }
 
 export interface FoundingPeers extends PublishedRecords {

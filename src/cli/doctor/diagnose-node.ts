@@ -3,8 +3,6 @@
  * effects.
  */
 
-import { existsSync } from "node:fs";
-import { getSocketPath } from "#agent/api/port-record.ts";
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import { extractToken } from "#discovery-api/client/http/token-url.ts";
 import { SEE_START_OVER } from "#discovery-api/client/registration/rules.ts";
@@ -20,14 +18,14 @@ import { replayMembers } from "#etcd-core/data-dir/replay-members.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { getRegistrationMark } from "#node/bootstrap/bootstrap.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
+import { loadAgent } from "../support/load-agent.ts";
 import { assessDisk } from "./assess/disk.ts";
 import { assessFlags } from "./assess/flags.ts";
 import { assessAgreement, assessOldData, assessProxy } from "./assess/founders.ts";
 import { reconcileLateFounders } from "./assess/late-founders.ts";
 import { assessStoredVersion } from "./assess/release.ts";
 import type { ExaminedMember } from "./assess/token.ts";
-import { addVerdict, assessAgents } from "./assess/verdict.ts";
-import { queryAgents } from "./collect/agents.ts";
+import { addVerdict } from "./assess/verdict.ts";
 import { type DiskFacts, inspectDisk } from "./collect/disk.ts";
 import { queryTokenV3 } from "./collect/token.ts";
 import { queryTokenAsMember } from "./collect/token-as-member.ts";
@@ -43,9 +41,7 @@ import { tryAccount } from "./dry-run/account.ts";
 import { tryAdvertised } from "./dry-run/advertised.ts";
 import { tryFirstStart } from "./dry-run/bootstrap.ts";
 import { tryDatabase } from "./dry-run/database.ts";
-import { tryDefaults } from "./dry-run/defaults.ts";
 import { tryFiles, withResolvedPaths } from "./dry-run/files.ts";
-import { tryJoiner } from "./dry-run/joiner.ts";
 import { type MemberState, tryListen } from "./dry-run/listen.ts";
 import { tryProxy } from "./dry-run/proxy.ts";
 import { tryUnstartedFounder } from "./dry-run/unstarted-founder.ts";
@@ -65,7 +61,9 @@ export async function diagnoseNode(
   earlier: readonly NodeConfig[],
   options: DiagnoseOptions,
 ): Promise<readonly ReportSection[]> {
-  const { launch, config: given, join, derivedTls, key, findings } = await tryDefaults(node);
+  const agent = node.join?.hasJoinUrl ? await loadAgent("doctorDryRun") : undefined;
+  const completed = agent && node.join ? await agent.tryDefaults(node, node.join) : node;
+  const { launch, config: given, join, derivedTls, deriveTls, key, findings } = completed;
   const { site, origin } = launch;
   if (given === undefined) return [{ name: "flags", seen: origin, findings }];
   const config = withResolvedPaths(given, site);
@@ -77,7 +75,7 @@ export async function diagnoseNode(
   const isProxy = staysProxy || disk.kind === "both" || (disk.kind !== "member" && config.proxy !== "off");
   const isUnknown = disk.problem !== undefined;
 
-  const files = await tryFiles(config, site, { ...derivedTls, key });
+  const files = await tryFiles(config, site, { ...derivedTls, deriveTls });
   const flags = assessFlags({
     config,
     hasJoinUrl: join?.hasJoinUrl === true,
@@ -112,11 +110,14 @@ export async function diagnoseNode(
     !hasToken &&
     (found.section?.findings ?? []).every(({ severity }) => severity !== "error");
   const { peer: tls, client: clientTls } = files.tls;
-  // A failed or frozen member does not run, but its agent does.
-  const hasAgent = !listen.isStopped || existsSync(getSocketPath(config.dataDir));
   const agents =
-    key !== undefined && !isUnknown && hasAgent
-      ? assessAgents(await queryAgents(() => options.openAgents(key, config.dataDir), found.signed))
+    key !== undefined && !isUnknown
+      ? await agent?.tryAgents(
+          key,
+          { dataDir: config.dataDir, isStopped: listen.isStopped },
+          found.signed,
+          options,
+        )
       : undefined;
   const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped, agents };
   const isJoining =
@@ -137,7 +138,7 @@ export async function diagnoseNode(
     ...(found.section === undefined
       ? []
       : [await tryUnstartedFounder(found.section, config, new ServerProbe(tls, options.timeoutMs))]),
-    ...(isJoining ? [await tryJoiner(join, config, launch)] : []),
+    ...(isJoining && agent ? [await agent.tryJoiner(join, config, launch)] : []),
     ...(proxy === undefined ? [] : [proxy.section]),
     ...(!(lacksSecret && derivedTls?.peer) ? await diagnosePeers(known, context, options) : []),
   ];

@@ -5,6 +5,7 @@ import { isJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
+import { loadAgent } from "../support/load-agent.ts";
 import { assessDisk, assessNamedDirectory } from "./assess/disk.ts";
 import { assessRunningCluster } from "./assess/health.ts";
 import { reconcileLateFounders } from "./assess/late-founders.ts";
@@ -22,7 +23,6 @@ import {
   diagnoseToken,
   type FoundingPeers,
 } from "./diagnose-cluster.ts";
-import { diagnoseJoinUrl } from "./diagnose-join-url.ts";
 import {
   diagnoseLocalService,
   diagnoseService,
@@ -76,7 +76,7 @@ export async function diagnose(
     const own = node.config?.nameServers ?? [];
     const nameServers = own.length > 0 ? own : (options.nameServers ?? []);
     useNameServers(nameServers);
-    // Only a node's dry run needs the agent and its HTTP server.
+    // Only a node's dry run needs the node's own code.
     const { diagnoseNode } = await import("./diagnose-node.ts");
     sections.push(...(await diagnoseNode(node, earlier, { ...options, nameServers })));
   }
@@ -99,6 +99,7 @@ export async function diagnose(
   }
   for (const url of subject.tokenUrls) {
     if (isJoinUrl(url)) {
+      const { diagnoseJoinUrl } = await loadAgent("doctorJoinUrl");
       sections.push(...(await diagnoseJoinUrl(url, options)));
       continue;
     }

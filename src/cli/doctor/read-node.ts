@@ -1,10 +1,8 @@
 /** Reads a member's settings with the node's own parser, and turns the parser's errors and warnings into findings. */
 
-import type { MemberSettings } from "#agent/member/settings/agent-settings.ts";
-import { applyDefaults, wantsDefaults } from "#agent/member/settings/default-settings.ts";
-import { EtcdCommand, WRAPPED_FLAGS } from "#agent/member/settings/etcd-command.ts";
-import { type JoinCommand, readJoinCommand } from "#agent/member/settings/read-join-command.ts";
+import type { JoinCommand } from "#agent/entrance.ts";
 import { SERVICE_LINK_VARIABLE } from "#cli/support/unknown-variables.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { USE_JOIN } from "#etcd-core/config/agent-only.ts";
 import { findDefaultHost } from "#etcd-core/config/default-host.ts";
 import { readEtcdFlags, withEtcdVariables } from "#etcd-core/config/etcd-dialect.ts";
@@ -16,13 +14,14 @@ import { UsageError } from "#lib/errors.ts";
 import { StrayTextError } from "#lib/flags/check-text.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { FLAG_WARNINGS } from "#lib/log/log-messages.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
+import { loadAgent } from "../support/load-agent.ts";
 import { assessRelease } from "./assess/release.ts";
 import type { InspectedLaunch } from "./files/launch.ts";
 import { dropUnknownValues } from "./files/unknown-value.ts";
 import { findRelease } from "./find-release.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
 import { createWarningLogger, requireExpectedError, toWarningFinding } from "./node-messages.ts";
-import { readWrapper } from "./read-wrapper.ts";
 
 export interface InspectedSettings {
   readonly launch: InspectedLaunch;
@@ -31,12 +30,13 @@ export interface InspectedSettings {
   /** The `quorate join` that wraps the member, if there is one. Unlike `config`, it lacks the defaults. */
   readonly join?: JoinCommand | undefined;
   /** The sides whose certificates the agent issues at each start. */
-  readonly derivedTls?: MemberSettings["derivedTls"] | undefined;
+  readonly derivedTls?: Readonly<Record<"peer" | "client", boolean>> | undefined;
+  /** The join URL's key, and a side's TLS settings from it. The dry run adds both if it can read the secret. */
+  readonly key?: TokenKey | undefined;
+  readonly deriveTls?: ((side: "peer" | "client") => Promise<ClientTls>) | undefined;
   readonly findings: readonly Finding[];
 }
 
-/** Stands in for the address that the agent will choose. RFC 5737 reserves it for examples. */
-const SAMPLE_ADDRESS = "192.0.2.1";
 const FLAGS = new Map(Object.entries(NODE_FLAGS));
 /** Install scripts, wrappers and images read these variables, so they are not misspelt settings. */
 export const WRAPPER_VARIABLES =
@@ -47,7 +47,8 @@ export const WRAPPER_VARIABLES =
  * @param prepared The `quorate join` with this machine's defaults. Without it, sample values are used for the name and
  * address.
  */
-export function readNode(given: InspectedLaunch, prepared?: JoinCommand): InspectedSettings {
+export async function readNode(given: InspectedLaunch, prepared?: JoinCommand): Promise<InspectedSettings> {
+  const agent = given.joinArgv === undefined ? undefined : await loadAgent("doctorWrapper");
   const { reasons, ...known } = dropUnknownValues(given);
   const launch = { ...given, ...known };
   const { site, environment } = launch;
@@ -64,16 +65,14 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
     if (reasons.length > 0) {
       // An unknown value could make any combination of settings valid, so check only each name and value by itself.
       findings.push(describeInvisibleSettings(reasons.join("; ")));
-      const table = launch.joinArgv === undefined ? FLAGS_BY_RULES[rules] : WRAPPED_FLAGS;
+      const table = agent?.WRAPPED_FLAGS ?? FLAGS_BY_RULES[rules];
       const flags = readEtcdFlags(table, launch.argv);
       const notes = flags === "help" ? [] : withEtcdVariables(table, flags, environment, rules).notes;
       for (const { level, msg, fields } of notes) logger[level](fields, msg);
       return { launch, config: undefined, findings };
     }
-    const wrapper = readWrapper(launch);
-    const join =
-      wrapper && readJoinCommand(wrapper, new EtcdCommand(launch, wrapper.values, readFile), environment);
-    const complete = prepared ?? (join && applySamples(join));
+    const join = agent?.readWrapper(launch, readFile);
+    const complete = prepared ?? (join && agent?.applySamples(join));
     const own = complete?.etcd.memberSettings ?? { ...launch, file: undefined };
     const read = readNodeConfig(
       own.argv,
@@ -88,7 +87,7 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
     const config = join === undefined ? read.config : withWrapper(read.config, join);
     if (launch.program === undefined) findings.push(...assessListenNames(config));
     // `quorate join` does the discovery itself.
-    const discovery = wrapper === undefined ? config.discovery : "";
+    const discovery = join === undefined ? config.discovery : "";
     if (launch.program !== "quorate")
       findings.push(...assessRelease(launch, discovery, () => findRelease(launch)));
     return { launch, config, join, derivedTls: complete?.settings.member.derivedTls, findings };
@@ -117,11 +116,6 @@ function assessListenNames(config: NodeConfig): readonly Finding[] {
       "listen on an IP address, unless you run `quorate node` by itself",
     ),
   );
-}
-
-function applySamples(join: JoinCommand): JoinCommand {
-  if (!join.hasJoinUrl || !wantsDefaults(join.etcd)) return join;
-  return applyDefaults(join, { name: "HOSTNAME", address: SAMPLE_ADDRESS, tlsFolder: "agent/tls" });
 }
 
 /** Adds the discovery settings that `quorate join` handles on the member's behalf. */

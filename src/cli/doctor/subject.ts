@@ -38,11 +38,11 @@ const DEFAULT_ENDPOINT = "http://127.0.0.1:2379";
  * @param command A member's command line, with or without the program.
  * @throws UsageError for an argument of no known form.
  */
-export function readSubject(
+export async function readSubject(
   args: readonly string[],
   command: readonly string[] | undefined,
   environment: Environment,
-): Subject {
+): Promise<Subject> {
   const subject = {
     tokenUrls: [] as string[],
     domains: [] as string[],
@@ -59,7 +59,7 @@ export function readSubject(
     if (existsSync(arg) || /^[^:]*\.service$/.test(arg)) {
       if (existsSync(arg) && statSync(arg).isDirectory()) subject.dataDirs.push(arg);
       else {
-        const { nodes = [], services = [] } = readFile(arg);
+        const { nodes = [], services = [] } = await readFile(arg);
         subject.nodes.push(...nodes);
         subject.services.push(...services);
       }
@@ -93,7 +93,7 @@ export function readSubject(
     .filter((name) => name !== "ETCD_DISCOVERY" || clientEndpoints.length === 0)
     .some((name) => name.startsWith("ETCD_") && !WRAPPER_VARIABLES.test(name));
   if (command !== undefined || (args.length === 0 && hasVariables)) {
-    subject.nodes.push(readNode(parseCommandLaunch(command ?? [], environment)));
+    subject.nodes.push(await readNode(parseCommandLaunch(command ?? [], environment)));
   } else if (args.length === 0 && clientEndpoints.length === 0) {
     subject.endpoints.push(DEFAULT_ENDPOINT);
   }
@@ -132,11 +132,11 @@ function parseCommandLaunch(command: readonly string[], environment: Environment
   };
 }
 
-function readFile(path: string): Partial<Pick<Subject, "nodes" | "services">> {
+async function readFile(path: string): Promise<Partial<Pick<Subject, "nodes" | "services">>> {
   try {
     const service = findServiceUnit(path);
     if (service !== undefined) return { services: [service] };
-    return { nodes: [readNode(readLaunch(path))] };
+    return { nodes: [await readNode(readLaunch(path))] };
   } catch (failure) {
     const { code, problem, advice } = requireExpectedError(failure);
     const finding =

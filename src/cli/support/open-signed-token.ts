@@ -15,6 +15,7 @@ import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import { joinUrlFlag, MEMBER_ENV_FILE, SECRET_FLAGS } from "#discovery-api/signed/secret-flags.ts";
 import { UsageError } from "#lib/errors.ts";
+import { text } from "#lib/flags/flags.ts";
 import { readAccessKey } from "./service-flags.ts";
 
 /** The flags for the commands that may run in a member's environment. `resolveJoinUrl` reads them. */
@@ -57,3 +58,17 @@ export function openSignedToken(
   };
   return new SignedToken(withRateLimitRetry(service), key);
 }
+
+export const PEER_TLS_FLAGS = {
+  "peer-cacert": text(
+    "CA bundle to verify the agents with (PEM); defaults to ETCD_PEER_TRUSTED_CA_FILE, or the local agent's",
+    "",
+    "FILE",
+  ),
+  "peer-cert": text(
+    "certificate that the members accept from a peer (PEM); defaults to ETCD_PEER_CERT_FILE, or the local agent's",
+    "",
+    "FILE",
+  ),
+  "peer-key": text("private key for --peer-cert (PEM)", "", "FILE"),
+};

@@ -2,6 +2,8 @@
 
 import { locateCluster } from "#agent/api/locate-cluster.ts";
 import { backUpNow } from "#agent/backup/back-up-now.ts";
+import { resizeCluster } from "#agent/cli/commands/resize.ts";
+import { readAllHints, type SurveyAccess, surveyAgents } from "#agent/cli/support/survey-agents.ts";
 import type { AgentNetwork } from "#agent/machine.ts";
 import { leaveCluster, type Removal, shrinkCluster } from "#agent/membership/remove-members.ts";
 import { RecoveryBlockedError, recoverCluster } from "#agent/recovery/recover-cluster.ts";
@@ -15,8 +17,6 @@ import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts"
 import type { RestartRequest } from "#agent/rules/restart.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { restartCluster } from "#agent/upkeep/restart-cluster.ts";
-import { resizeCluster } from "#cli/commands/resize.ts";
-import { readAllHints, type SurveyAccess, surveyAgents } from "#cli/support/survey-agents.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import { watchRequest } from "./checkers/backups-are-regular.ts";

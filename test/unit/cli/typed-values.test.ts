@@ -211,8 +211,8 @@ test("a variable in another letter case counts as misspelt, and is not passed ov
   );
 });
 
-test("doctor reports a stray character, but does not claim that etcd would reject it", () => {
-  const { findings } = readNode({
+test("doctor reports a stray character, but does not claim that etcd would reject it", async () => {
+  const { findings } = await readNode({
     program: "etcd",
     argv: ["--data-dir", "data\r"],
     environment: {},

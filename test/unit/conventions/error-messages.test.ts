@@ -8,7 +8,7 @@ const SESSIONS = ["test/release/guides/error-messages.md", "test/release/guides/
 const pages = projectFiles.filter((file) => /^docs\/troubleshoot\/\w+-errors\.md$/.test(file));
 const messages = pages.flatMap((page) => read(page).match(/(?<=^### `).+(?=`$)/gm) ?? []);
 const sources = projectFiles.filter((file) => /^src\/.*\.ts$/.test(file));
-const isDoctor = (file: string): boolean => file.startsWith("src/cli/doctor/");
+const isDoctor = (file: string): boolean => file.includes("/cli/doctor/");
 
 test("every listed message is in quorate's code or is reproduced by a test", () => {
   // Doctor and comments only quote messages.

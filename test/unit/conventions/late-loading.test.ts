@@ -4,12 +4,13 @@ import { findMatchingLines, projectFiles } from "./support/files.ts";
 
 /** Commands that end after one task. */
 const SHORT_LIVED =
-  /^src\/(?:agent\/api\/operator-access\.ts|cli\/(?:ctl|doctor)\/|cli\/commands\/(?:token\/|(?:resize|status)\.ts))/;
+  /^src\/(?:agent\/api\/operator-access\.ts|agent\/cli\/commands\/(?:resize|status)\.ts|cli\/(?:ctl|doctor|commands\/token)\/)/;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
-  "src/cli/commands/join.ts",
-  "src/cli/commands/up/up.ts",
+  "src/agent/cli/commands/join.ts",
+  "src/agent/entrance.ts",
+  "src/cli/support/load-agent.ts",
   "src/agent/api/port-tls.ts",
   "src/cli/run.ts",
   "src/discovery/registry/sqlite/migrations.ts",

@@ -1,16 +1,16 @@
 /** `quorate up`: runs a local cluster until Ctrl-C or for one command. */
+
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { sourceFlag } from "#backup/backup-flags.ts";
+import type { Destroyer, Drill, Keyboard, SignedAccess } from "#agent/entrance.ts";
+import { REVISION_FLAG, sourceFlag } from "#backup/backup-flags.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { withSubcommands } from "#cli/support/command-group.ts";
-import { JOIN_URL_FLAGS, resolveJoinUrl } from "#cli/support/open-signed-token.ts";
-import { parseTarget, REVISION_FLAG } from "#cli/support/restore-target-flags.ts";
+import { loadAgent } from "#cli/support/load-agent.ts";
+import { JOIN_URL_FLAGS } from "#cli/support/open-signed-token.ts";
 import { waitForStopSignal } from "#cli/support/stop-signal.ts";
-import { findPreviousJoinUrl } from "#discovery-api/client/signed/find-join-url.ts";
-import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
-import { getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
 import { findProgram } from "#lib/files/find-program.ts";
 import {
   boolean,
@@ -32,7 +32,6 @@ import {
   serveControlSocket,
   shortenPath,
 } from "#local-cluster/control-socket.ts";
-import type { BackupSource, Drill } from "#local-cluster/drill.ts";
 import { ClusterFolder } from "#local-cluster/folder.ts";
 import { listOpenTokenHints, listRestoredHints, listSignedHints } from "#local-cluster/hints.ts";
 import { HIDDEN_VARIABLES } from "#local-cluster/inherited-variables.ts";
@@ -41,9 +40,6 @@ import { LAUNCHER } from "#local-cluster/local-supervisor.ts";
 import { getFounders, HEALING_SIZE_MIN, MEMBERS_MAX, type Plan } from "#local-cluster/plan.ts";
 import type { ProcessStatus } from "#local-cluster/process-state.ts";
 import { runCommand, signalToExitCode } from "#local-cluster/run-command.ts";
-import { Destroyer } from "#local-cluster/signed/destroyer.ts";
-import { Keyboard } from "#local-cluster/signed/keyboard.ts";
-import type { SignedAccess } from "#local-cluster/signed/signed-access.ts";
 import { assessLocalCluster, formatStatusTable } from "#local-cluster/table.ts";
 import { CONTROL_COMMANDS } from "./control.ts";
 
@@ -154,7 +150,7 @@ const main = defineCommand({
     const isNamed = given.has("data-dir");
     const named = new ClusterFolder(shortenPath(dataDir), rm);
 
-    const source = readBackupSource(values, given, typed);
+    const createDrill = await prepareDrill(values, given, typed);
     if (values.signed && values.dns) {
       throw new UsageError("--signed and --dns cannot be used together", {
         advice: "remove --dns, because the machines find each other through the join URL",
@@ -166,7 +162,7 @@ const main = defineCommand({
       });
     }
     const isScripted = exec !== "" || json;
-    const folder = (isScripted || rm || source) && !isNamed ? ClusterFolder.temporary() : named;
+    const folder = (isScripted || rm || createDrill) && !isNamed ? ClusterFolder.temporary() : named;
     const extra = (isScripted || values.signed) && !given.has("extra") ? 0 : values.extra;
     await checkNotRunning(folder.socket);
     let cluster: LocalCluster | undefined;
@@ -179,11 +175,11 @@ const main = defineCommand({
       new Promise<"SIGPIPE">((end) => void process.stdout.on("error", () => end("SIGPIPE"))),
     ]).finally(() => stopping.abort());
     const isSigned = values.signed || folder.read()?.bootstrap === "signed";
-    const access = isSigned ? await loadSignedAccess(folder) : undefined;
-    const drill = source && (await loadDrill(folder, source));
+    const access = isSigned ? new (await loadAgent("upSigned")).SignedAccess(folder) : undefined;
+    const drill = createDrill?.(folder);
     const options = { ...values, extra, folder, given, flags, access };
     cluster = await LocalCluster.open(drill?.adaptOptions(options) ?? options);
-    const destroyer = access && new Destroyer(cluster, access, folder);
+    const destroyer = access?.createDestroyer(cluster);
     const run = { cluster, folder, access, destroyer, drill, signalled, signal: stopping.signal };
     if (exec !== "") return runForCommand(run, exec);
     return json ? runForProgram(run) : runForPerson(run, folder === named && !isNamed);
@@ -206,14 +202,14 @@ interface Run {
 }
 
 /**
- * Returns the backup that `--restore` selects, or undefined without that flag.
+ * Checks the flags for `--restore`, and returns a function that creates the drill, or undefined without that flag.
  * @throws UsageError, and the errors of `readJoinUrl`.
  */
-function readBackupSource(
+async function prepareDrill(
   values: Values,
   given: ReadonlySet<string>,
   typed: ReadonlySet<string>,
-): BackupSource | undefined {
+): Promise<((folder: ClusterFolder) => Drill) | undefined> {
   if (!given.has("restore") && !given.has("revision")) {
     // Only reject flags that were typed. A member's shell has their variables set, and `quorate up` must work there
     // too.
@@ -235,28 +231,9 @@ function readBackupSource(
   ] as const;
   for (const [name, isSet, advice] of conflicts)
     if (isSet) throw new UsageError(`--restore and --${name} cannot be used together`, { advice });
-  const target = parseTarget("--restore", values.restore, values.revision);
-  if (values.backupFrom === "")
-    throw new UsageError("--restore needs --backup-from", {
-      advice:
-        "set it to the directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH in which the cluster keeps its backups",
-    });
-  const joinUrl = resolveJoinUrl(values);
-  const { key, url } = readJoinUrl(joinUrl, findPreviousJoinUrl(process.env, joinUrl));
-  if (key === undefined)
-    throw new UsageError(`${url} is an open token`, { advice: "backups need a join URL" });
-  return { target, location: values.backupFrom, key };
-}
-
-async function loadDrill(folder: ClusterFolder, source: BackupSource): Promise<Drill> {
-  const loaded = await import("#local-cluster/drill.ts");
-  return new loaded.Drill(folder, source);
-}
-
-/** Imports the code for certificates on demand, because it is slow to load, and unsigned clusters do not need it. */
-async function loadSignedAccess(folder: ClusterFolder): Promise<SignedAccess> {
-  const loaded = await import("#local-cluster/signed/signed-access.ts");
-  return new loaded.SignedAccess(folder);
+  const agent = await loadAgent("upRestore");
+  const source = agent.readBackupSource(values);
+  return (folder) => new agent.Drill(folder, source);
 }
 
 /** Forms the cluster, calls `use` and stops the cluster. @returns undefined if a signal interrupted the start. */
@@ -367,11 +344,7 @@ function bindKeys({ cluster, destroyer, signal }: Run, screen: LiveLines): Keybo
   const note = (line: string): void => {
     if (!signal.aborted) screen.note(line);
   };
-  return new Keyboard((key) => {
-    const member = cluster.plan.members[Number(key) - 1];
-    if (member !== undefined)
-      destroyer.destroy(member.name, note).catch((error: unknown) => note(getErrorMessage(error)));
-  });
+  return destroyer.bindKeys(note);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** `snapshot save`: saves a member's database to a file. Source: etcd `client/v3/snapshot/v3_snapshot.go`. */
 
-import { type FileHandle } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
 import type { GrpcCallOptions, GrpcClient } from "#etcd-api/client/grpc-client.ts";
 import { toNumber } from "#etcd-api/proto/codec.ts";
 import { Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";

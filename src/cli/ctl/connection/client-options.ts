@@ -1,5 +1,6 @@
 /** Turns the global flags into a client's options. Source: etcd `etcdctl/ctlv3/command/global.go`. */
 
+import { loadAgent } from "#cli/support/load-agent.ts";
 import type { GrpcClientOptions } from "#etcd-api/client/grpc-client.ts";
 import { isExpectedError, toProblem, UsageError } from "#lib/errors.ts";
 import { goQuote } from "#lib/go/quote.ts";
@@ -62,7 +63,7 @@ async function findCluster(invocation: CtlInvocation): Promise<ClientOptions> {
   const selected = hasEndpointFlags(typed)
     ? await resolveEndpoints({ ...selection, ...source }, OMIT_DOMAIN)
     : undefined;
-  const { openSignedCluster } = await import("./signed-cluster.ts");
+  const { openSignedCluster } = await loadAgent("ctlJoinUrl");
   return openSignedCluster(joinUrl, invocation, selected);
 }
 

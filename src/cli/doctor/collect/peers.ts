@@ -2,7 +2,7 @@
 
 import type { ServerProbe } from "#cli/support/server-probe.ts";
 import { excerpt } from "#discovery-api/client/http/excerpt.ts";
-import { type Cluster } from "#etcd-api/peers/choose-cluster.ts";
+import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
 import { getMembers, getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";

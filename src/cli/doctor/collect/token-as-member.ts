@@ -6,7 +6,6 @@ import { NO_TLS, type TlsFiles } from "#net/pki/tls.ts";
 import { chooseTls } from "../choose-tls.ts";
 import type { DiagnoseOptions } from "../diagnose-cluster.ts";
 import type { InspectedLaunch } from "../files/launch.ts";
-import { findServiceTlsFiles, readWrapper } from "../read-wrapper.ts";
 import { queryToken } from "./token.ts";
 
 /** The system's CA bundle on Debian, Red Hat and Alpine. Naming it keeps doctor's own `SSL_CERT_FILE` from applying. */
@@ -26,7 +25,7 @@ export async function queryTokenAsMember(
   const { discovery, discoveryProxy, discoveryTls } = config;
   const { site, environment, program, origin } = launch;
   // etcd itself uses the TLS files and the proxy variables only with --discovery-token.
-  const isQuorate = program !== "etcd" || readWrapper(launch) !== undefined;
+  const isQuorate = program !== "etcd" || launch.joinArgv !== undefined;
   const query = (files: TlsFiles): ReturnType<typeof queryToken> =>
     queryToken(discovery, files, timeoutMs, discoveryProxy, isQuorate ? environment : {});
   if (isQuorate && (discoveryTls.caFile || discoveryTls.certFile))
@@ -44,4 +43,15 @@ export async function queryTokenAsMember(
   if (seesAllAuthorities) return { type: "unreachable", reason: "untrusted CA", obstacle: "memberAuthority" };
   const facts = await query(chooseTls(serviceTls, tls));
   return facts.type === "found" ? { ...facts, isTrustUnknown: true } : facts;
+}
+
+/** Returns the TLS files for the discovery service, with their paths resolved. */
+export function findServiceTlsFiles({ discoveryTls }: NodeConfig, launch: InspectedLaunch): TlsFiles {
+  const toLocalPath = (path = ""): string => path && launch.site.resolvePath(path);
+  const bundle = toLocalPath(launch.environment["SSL_CERT_FILE"]);
+  return {
+    caFile: toLocalPath(discoveryTls.caFile) || (existsSync(bundle) ? bundle : ""),
+    certFile: toLocalPath(discoveryTls.certFile),
+    keyFile: toLocalPath(discoveryTls.keyFile),
+  };
 }

@@ -3,8 +3,6 @@
 import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { deriveClientTls } from "#agent/api/operator-access.ts";
-import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { NodeConfig, TlsFlags } from "#etcd-core/config/node-config.ts";
 import { openAuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
@@ -16,6 +14,7 @@ import { hasNoCertificate, openTlsSide } from "#node/member/node-tls.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding } from "../finding.ts";
 import { createWarningLogger, requireExpectedError, toWarningFinding } from "../node-messages.ts";
+import type { InspectedSettings } from "../read-node.ts";
 
 export const TLS_FILES = [
   "certFile",
@@ -63,7 +62,7 @@ export function withResolvedPaths(config: NodeConfig, { resolvePath }: LaunchSit
 interface DerivedSides {
   readonly peer?: boolean;
   readonly client?: boolean;
-  readonly key?: TokenKey | undefined;
+  readonly deriveTls?: InspectedSettings["deriveTls"];
 }
 
 /** Opens the client and the peer TLS files, and reports those that are unusable. */
@@ -83,8 +82,7 @@ export async function tryFiles(
       { certificate: !hasNoCertificate(flags), clientCertAuth: flags.clientCertAuth },
       logger,
     );
-    if (derived[side])
-      return derived.key === undefined ? openTlsFiles(NO_TLS) : deriveClientTls(derived.key, `${side} CA`);
+    if (derived[side]) return derived.deriveTls?.(side) ?? openTlsFiles(NO_TLS);
     // Do not open a side with auto TLS, because that would write a certificate.
     if (flags.autoTls && hasNoCertificate(flags)) return openTlsFiles(NO_TLS, true);
     try {

@@ -1,13 +1,13 @@
 /** The simulator runs what these commands do with a request. This file checks how their flags become that request. */
 import { beforeEach, expect, test, vi } from "vitest";
 import { locateCluster } from "#agent/api/locate-cluster.ts";
+import { confirmPlan, promptUser } from "#agent/cli/support/prompt.ts";
 import { leaveCluster } from "#agent/membership/remove-members.ts";
 import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import type { SilentMember } from "#agent/rules/machine-survey.ts";
 import type { FullPlan } from "#agent/rules/recovery/confirm-plan.ts";
 import { restartCluster } from "#agent/upkeep/restart-cluster.ts";
 import { deriveBackupKeys } from "#backup/backup-format.ts";
-import { confirmPlan, promptUser } from "#cli/support/prompt.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
@@ -18,7 +18,7 @@ vi.mock("#agent/api/locate-cluster.ts", { spy: true });
 vi.mock("#agent/membership/remove-members.ts");
 vi.mock("#agent/recovery/recover-cluster.ts");
 vi.mock("#agent/upkeep/restart-cluster.ts");
-vi.mock("#cli/support/prompt.ts");
+vi.mock("#agent/cli/support/prompt.ts");
 
 const JOIN_URL = formatJoinUrl("http://127.0.0.1:1", new TokenKey());
 

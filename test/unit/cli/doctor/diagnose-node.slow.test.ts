@@ -235,16 +235,16 @@ test.each([
   ],
   ["etcd 2's name for the CA flag", "--ca-file=", "flag provided but not defined"],
   ["a flag that a variable repeats", "--quota-backend-bytes=1000000", "shadowed"],
-])("%s is an error for etcd, but not for a node", (_title, flag, message) => {
-  const findRejection = (...program: readonly string[]): string | undefined => {
+])("%s is an error for etcd, but not for a node", async (_title, flag, message) => {
+  const findRejection = async (...program: readonly string[]): Promise<string | undefined> => {
     const invocation = parseInvocation([...program, flag], { ETCD_QUOTA_BACKEND_BYTES: "1000000" });
     if (invocation === undefined) throw new Error(`doctor does not recognize ${program.join(" ")}`);
     const launch = { ...invocation, origin: "", site: LOCAL_SITE, findings: [] };
-    return readNode(launch).findings.find(({ code }) => code === "flags_refused")?.what;
+    return (await readNode(launch)).findings.find(({ code }) => code === "flags_refused")?.what;
   };
-  expect(findRejection("quorate", "node")).toBeUndefined();
-  expect(findRejection("etcd")).toContain(message);
-  expect(findRejection("quorate", "join", "--discovery=http://127.0.0.1:1/t", "--", "etcd")).toContain(
+  expect(await findRejection("quorate", "node")).toBeUndefined();
+  expect(await findRejection("etcd")).toContain(message);
+  expect(await findRejection("quorate", "join", "--discovery=http://127.0.0.1:1/t", "--", "etcd")).toContain(
     message,
   );
 });

@@ -18,23 +18,26 @@ test.each<[thing: string, what: Partial<Subject>]>([
   ["10.0.1.11", { endpoints: ["http://10.0.1.11:2379"] }],
   ["[::1]:2379", { endpoints: ["http://[::1]:2379"] }],
   [tmpdir(), { dataDirs: [tmpdir()] }],
-])("doctor classifies the argument %s", (thing, what) => {
-  expect(readSubject([thing], undefined, { ETCD_NAME: "of this shell" })).toEqual({ ...NOTHING, ...what });
+])("doctor classifies the argument %s", async (thing, what) => {
+  expect(await readSubject([thing], undefined, { ETCD_NAME: "of this shell" })).toEqual({
+    ...NOTHING,
+    ...what,
+  });
 });
 
-test("a missing file is not taken for a domain", () => {
-  expect(() => readSubject(["etcd.conf.yml"], undefined, {})).toThrow("does not exist");
+test("a missing file is not taken for a domain", async () => {
+  await expect(readSubject(["etcd.conf.yml"], undefined, {})).rejects.toThrow("does not exist");
 });
 
-test("without arguments, doctor uses ETCD_ variables or the default endpoint", () => {
-  expect(readSubject([], undefined, {}).endpoints).toEqual(["http://127.0.0.1:2379"]);
-  expect(readSubject([], undefined, { ETCD_NAME: "infra1" })).toMatchObject({
+test("without arguments, doctor uses ETCD_ variables or the default endpoint", async () => {
+  expect((await readSubject([], undefined, {})).endpoints).toEqual(["http://127.0.0.1:2379"]);
+  expect(await readSubject([], undefined, { ETCD_NAME: "infra1" })).toMatchObject({
     endpoints: [],
     nodes: [{ config: { name: "infra1" } }],
   });
 });
 
-test("doctor reads a node from a command line, a YAML file or an environment file", () => {
+test("doctor reads a node from a command line, a YAML file or an environment file", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-subject-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const file = (name: string, text: string): string => {
@@ -42,10 +45,10 @@ test("doctor reads a node from a command line, a YAML file or an environment fil
     return join(folder, name);
   };
   const nodes = [
-    readSubject([], ["/usr/bin/etcd", "--name", "infra1"], {}),
-    readSubject([], ["quorate", "node", "--name=infra1"], {}),
-    readSubject([file("etcd.yml", "name: infra1\n")], undefined, {}),
-    readSubject(
+    await readSubject([], ["/usr/bin/etcd", "--name", "infra1"], {}),
+    await readSubject([], ["quorate", "node", "--name=infra1"], {}),
+    await readSubject([file("etcd.yml", "name: infra1\n")], undefined, {}),
+    await readSubject(
       [file("etcd", '# of a package\nETCD_NAME="infra1"\nexport ETCD_ELECTION_TIMEOUT=1000\n')],
       undefined,
       {},
@@ -53,11 +56,11 @@ test("doctor reads a node from a command line, a YAML file or an environment fil
   ];
   for (const subject of nodes)
     expect(subject).toMatchObject({ ...NOTHING, nodes: [{ config: { name: "infra1" } }] });
-  expect(readSubject([], ["etcd", "--nmae", "x"], {}).nodes[0]?.findings[0]?.what).toContain("-nmae");
+  expect((await readSubject([], ["etcd", "--nmae", "x"], {})).nodes[0]?.findings[0]?.what).toContain("-nmae");
 });
 
-test("doctor rejects an argument of unknown form", () => {
-  expect(() => readSubject(["infra1"], undefined, {})).toThrow(
+test("doctor rejects an argument of unknown form", async () => {
+  await expect(readSubject(["infra1"], undefined, {})).rejects.toThrow(
     /"infra1" is not a discovery URL, domain, endpoint/,
   );
 });
@@ -66,13 +69,13 @@ test.each<[environment: Record<string, string>, endpoints: string[]]>([
   [{ ETCDCTL_ENDPOINTS: "a:1, https://b:2/" }, ["http://a:1", "https://b:2"]],
   [{ ETCDCTL_ENDPOINTS: "a:1", ETCDCTL_CACERT: "ca.pem" }, ["https://a:1"]],
   [{ ETCDCTL_ENDPOINTS: "a:1", ETCD_DISCOVERY: "http://127.0.0.1:8087/d1f3" }, ["http://a:1"]],
-])("without arguments, doctor uses the endpoints in %j", (environment, endpoints) => {
-  expect(readSubject([], undefined, environment)).toEqual({ ...NOTHING, endpoints });
-  expect(readSubject(["c:3"], undefined, environment).endpoints).toEqual(["http://c:3"]);
+])("without arguments, doctor uses the endpoints in %j", async (environment, endpoints) => {
+  expect(await readSubject([], undefined, environment)).toEqual({ ...NOTHING, endpoints });
+  expect((await readSubject(["c:3"], undefined, environment)).endpoints).toEqual(["http://c:3"]);
 });
 
-test("doctor names ETCDCTL_ENDPOINTS if it cannot use the value", () => {
-  expect(() => readSubject([], undefined, { ETCDCTL_ENDPOINTS: "infra1" })).toThrow(
+test("doctor names ETCDCTL_ENDPOINTS if it cannot use the value", async () => {
+  await expect(readSubject([], undefined, { ETCDCTL_ENDPOINTS: "infra1" })).rejects.toThrow(
     '"infra1" in ETCDCTL_ENDPOINTS',
   );
 });

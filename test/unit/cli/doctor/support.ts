@@ -4,7 +4,6 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
-import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { diagnose } from "#cli/doctor/diagnose.ts";
 import type { DiagnoseOptions } from "#cli/doctor/diagnose-cluster.ts";
 import type { Finding } from "#cli/doctor/finding.ts";
@@ -34,10 +33,8 @@ export async function examine(
     serviceTls: NO_TLS,
     peerTls: NO_TLS,
     timeoutMs: 60_000,
-    openAgents: (key, dataDir) =>
-      openAgentAccess(key, { peerCacert: "", peerCert: "", peerKey: "", dataDir }),
   };
-  const sections = await diagnose(readSubject(things, command, environment), options);
+  const sections = await diagnose(await readSubject(things, command, environment), options);
   // These two measure the machine, which other tests keep busy.
   return sections
     .flatMap(({ findings }) => findings)

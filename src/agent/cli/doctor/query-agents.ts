@@ -1,0 +1,50 @@
+/** Queries the agents of a cluster with a join URL, as `quorate status` does. */
+
+import { findMachines, readHints } from "#agent/api/find-machines.ts";
+import { type AgentAccess, openAgentAccess } from "#agent/api/operator-access.ts";
+import type { AgentNetwork } from "#agent/machine.ts";
+import type { DiagnoseOptions } from "#cli/doctor/diagnose-cluster.ts";
+import { requireExpectedError } from "#cli/doctor/node-messages.ts";
+import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
+import type { AgentFacts } from "./assess-agents.ts";
+
+interface AgentRoutes {
+  readonly network: AgentNetwork;
+  /** More agents to query besides those that the token lists, such as the agent on this machine. */
+  readonly addresses: readonly string[];
+}
+
+/**
+ * Finds the cluster's machines and queries their agents.
+ * @param state Undefined if the token could not be read. The token's own section reports that.
+ */
+export async function queryAgents(
+  open: () => Promise<AgentRoutes>,
+  state: VerifiedState | undefined,
+): Promise<AgentFacts> {
+  const hints =
+    state === undefined ? { contacts: [] } : await readHints({ read: () => Promise.resolve(state) });
+  const { signal } = new AbortController();
+  try {
+    const survey = await findMachines({
+      ...(await open()),
+      contacts: hints.contacts,
+      date: Date.now,
+      signal,
+    });
+    return { type: "asked", survey, hints };
+  } catch (failure) {
+    return { type: "noAccess", failure: requireExpectedError(failure) };
+  }
+}
+
+/** Prepares access to a cluster's agents. @param dataDir The examined member's data directory, or empty. */
+export function openPeerAccess(
+  key: TokenKey,
+  dataDir: string,
+  { peerTls }: DiagnoseOptions,
+): Promise<AgentAccess> {
+  const { caFile: peerCacert, certFile: peerCert, keyFile: peerKey } = peerTls;
+  return openAgentAccess(key, { peerCacert, peerCert, peerKey, dataDir });
+}
