@@ -14,6 +14,9 @@ const TYPES: Readonly<Record<string, string>> = {
   ".svg": "image/svg+xml",
 };
 
+/** Indentation, and comments on lines of their own. They are a sixth of what a page loads besides its own text. */
+const FOR_READERS = /^ *(?:\/\*[\s\S]*?\*\/\n|\/\/.*\n)|^ +/gm;
+
 export interface Asset {
   /** A name such as `page.0a1b2c3d.css`. */
   readonly hashedName: string;
@@ -33,9 +36,10 @@ export function readAssets(): ReadonlyMap<string, Asset> {
 }
 
 function readAsset(file: string): Asset {
-  const body = new Uint8Array(readFileSync(join(FOLDER, file)));
-  const hash = createHash("sha256").update(body).digest("hex").slice(0, 8);
   const { name, ext } = parse(file);
+  const text = readFileSync(join(FOLDER, file), "utf8");
+  const body = new TextEncoder().encode(ext === ".json" ? text : text.replaceAll(FOR_READERS, ""));
+  const hash = createHash("sha256").update(body).digest("hex").slice(0, 8);
   const headers = {
     "Content-Type": must(TYPES[extname(file)], () => `public/${file} has an unknown file type`),
     "Cache-Control": "public, max-age=31536000, immutable",

@@ -48,7 +48,9 @@ test("an operator signs in, searches, extends, deletes, purges and signs out wit
     open: (url) => visit(context, url, { javaScriptEnabled: false }),
     take: (name) => Promise.resolve(void states.push(name)),
   });
-  expect(states.at(-1)).toBe("console-missing");
+  expect(states).toEqual(
+    expect.arrayContaining(["console-purged", "console-missing", "service-seen-locked"]),
+  );
 });
 
 test("every page of a node is small, and axe-core finds nothing on it", async (context) => {

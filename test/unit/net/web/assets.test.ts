@@ -6,7 +6,14 @@ test("an asset is cacheable indefinitely, under a name with its content hash", (
   const name = getAssetName("page.css");
   expect(name).toMatch(/^page\.[0-9a-f]{8}\.css$/);
   const asset = findAsset(name);
-  expect(Buffer.from(asset?.body ?? [])).toEqual(readFileSync("public/page.css"));
+  const listRules = (css: string) =>
+    css
+      .replaceAll(/\/\*.*?\*\//gs, "")
+      .split(/\s+/)
+      .filter(Boolean);
+  expect(listRules(new TextDecoder().decode(asset?.body))).toEqual(
+    listRules(readFileSync("public/page.css", "utf8")),
+  );
   expect(asset?.headers).toMatchObject({
     "Content-Type": "text/css; charset=utf-8",
     "Cache-Control": "public, max-age=31536000, immutable",
