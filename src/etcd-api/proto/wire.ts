@@ -1,6 +1,6 @@
 /**
- * Reads and writes single protobuf fields, for Raft's messages, the WAL, snapshots and the peer streams, and to split or
- * join long messages. The codecs of the serving path use it too, and all other messages use `codec.ts`. Pure.
+ * Reads and writes single protobuf fields, for the few codecs that every request passes through, and to split or join
+ * long messages. All other messages use `codec.ts`. Pure.
  *
  * A count (term, index, length) is a JavaScript number and must be a safe integer. A 64-bit id is a bigint, assembled
  * from two 32-bit halves. Source: protobuf.dev/programming-guides/encoding.
