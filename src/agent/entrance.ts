@@ -3,13 +3,11 @@
  * itself, so that each caller only waits for the part that it needs.
  */
 
-import type { Destroyer } from "./cli/up/destroyer.ts";
-import type { Drill } from "./cli/up/drill.ts";
-import type { Keyboard } from "./cli/up/keyboard.ts";
-import type { SignedAccess } from "./cli/up/signed-access.ts";
-import type { JoinCommand } from "./member/settings/read-join-command.ts";
-
-export type { Destroyer, Drill, JoinCommand, Keyboard, SignedAccess };
+export type { Destroyer } from "./cli/up/destroyer.ts";
+export type { Drill } from "./cli/up/drill.ts";
+export type { Keyboard } from "./cli/up/keyboard.ts";
+export type { SignedAccess } from "./cli/up/signed-access.ts";
+export type { JoinCommand } from "./member/settings/read-join-command.ts";
 
 export const AGENT_PARTS = {
   adopt: () => import("./cli/commands/adopt/adopt.ts"),

@@ -3,6 +3,7 @@
  * effects.
  */
 
+import { loadAgent } from "#cli/support/load-agent.ts";
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import { extractToken } from "#discovery-api/client/http/token-url.ts";
 import { SEE_START_OVER } from "#discovery-api/client/registration/rules.ts";
@@ -18,7 +19,6 @@ import { replayMembers } from "#etcd-core/data-dir/replay-members.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { getRegistrationMark } from "#node/bootstrap/bootstrap.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
-import { loadAgent } from "../support/load-agent.ts";
 import { assessDisk } from "./assess/disk.ts";
 import { assessFlags } from "./assess/flags.ts";
 import { assessAgreement, assessOldData, assessProxy } from "./assess/founders.ts";
@@ -112,12 +112,7 @@ export async function diagnoseNode(
   const { peer: tls, client: clientTls } = files.tls;
   const agents =
     key !== undefined && !isUnknown
-      ? await agent?.tryAgents(
-          key,
-          { dataDir: config.dataDir, isStopped: listen.isStopped },
-          found.signed,
-          options,
-        )
+      ? await agent?.tryAgents(key, config.dataDir, listen.isStopped, found.signed, options)
       : undefined;
   const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped, agents };
   const isJoining =

@@ -2,25 +2,18 @@
 
 import { findMachines, readHints } from "#agent/api/find-machines.ts";
 import { type AgentAccess, openAgentAccess } from "#agent/api/operator-access.ts";
-import type { AgentNetwork } from "#agent/machine.ts";
 import type { DiagnoseOptions } from "#cli/doctor/diagnose-cluster.ts";
 import { requireExpectedError } from "#cli/doctor/node-messages.ts";
 import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { AgentFacts } from "./assess-agents.ts";
 
-interface AgentRoutes {
-  readonly network: AgentNetwork;
-  /** More agents to query besides those that the token lists, such as the agent on this machine. */
-  readonly addresses: readonly string[];
-}
-
 /**
  * Finds the cluster's machines and queries their agents.
  * @param state Undefined if the token could not be read. The token's own section reports that.
  */
 export async function queryAgents(
-  open: () => Promise<AgentRoutes>,
+  open: () => Promise<Pick<AgentAccess, "network" | "addresses">>,
   state: VerifiedState | undefined,
 ): Promise<AgentFacts> {
   const hints =

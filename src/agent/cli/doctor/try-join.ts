@@ -134,7 +134,8 @@ async function applyMachineDefaults(given: InspectedSettings, join: JoinCommand)
 /** Asks the agents of a member's cluster, unless the member's own agent is not running. */
 export async function tryAgents(
   key: TokenKey,
-  { dataDir, isStopped }: { readonly dataDir: string; readonly isStopped: boolean },
+  dataDir: string,
+  isStopped: boolean,
   state: VerifiedState | undefined,
   options: DiagnoseOptions,
 ): Promise<ReportSection | undefined> {
