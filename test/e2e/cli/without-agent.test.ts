@@ -27,7 +27,7 @@ async function describeMember(lab: Lab): Promise<Parameters<typeof buildMemberCo
   return { name: "infra1", dataDir, peerUrl: await getFreeUrl(), clientUrl: await getFreeUrl() };
 }
 
-test("`up` starts a cluster, in which `ctl` writes a key and reads it through the proxy", async (context) => {
+test.concurrent("`up` starts a cluster, in which `ctl` writes a key and reads it through the proxy", async (context) => {
   const [lab] = openLab(context, nothing);
   const { binary } = await shared(lab);
   const up = lab.start("up", binary, ["up", "--size=1", "--extra=1", "--port=0", "--json"]);
@@ -42,7 +42,7 @@ test("`up` starts a cluster, in which `ctl` writes a key and reads it through th
   expect(await up.stop()).toMatchObject({ code: 0 });
 });
 
-test("etcd starts from a token, and doctor checks the token and etcd's command line", async (context) => {
+test.concurrent("etcd starts from a token, and doctor checks the token and etcd's command line", async (context) => {
   const [lab, etcd] = openLab(context, etcd34);
   const { binary, service } = await shared(lab);
   const url = await service.newToken("size=1");
@@ -59,7 +59,7 @@ test("etcd starts from a token, and doctor checks the token and etcd's command l
   ]);
 });
 
-test("a node starts from SRV records, and doctor checks their domain", async (context) => {
+test.concurrent("a node starts from SRV records, and doctor checks their domain", async (context) => {
   const [lab] = openLab(context, nothing);
   const { binary, service } = await shared(lab);
   const member = await describeMember(lab);
@@ -71,15 +71,17 @@ test("a node starts from SRV records, and doctor checks their domain", async (co
   expect(await examine(lab, binary, nameServer, domain)).toEqual(["dns", "peers", "health"]);
 });
 
-test("the registry is backed up to a file and to a folder, and comes back from both", async (context) => {
+test.concurrent("the registry is backed up to a file and to a folder, and comes back from both", async (context) => {
   const [lab] = openLab(context, nothing);
   const { binary, service, dataDir } = await shared(lab);
   const { pathname } = new URL(await service.newToken());
-  // Only the agent knows this variable, so the command asks all others about it.
-  const env = { QUORATE_SECRET: "ab".repeat(32), QUORATE_REPLACE_AFTER: "1m" };
+  const env = { QUORATE_SECRET: "ab".repeat(32) };
   const backUp = (...args: string[]): Promise<string> =>
     lab.ok(binary, ["registry", "backup", ...args], { env });
-  await backUp(`--data-dir=${dataDir}`, "saved.db");
+  // Only the agent knows this variable, so the command asks all other commands about it.
+  await lab.ok(binary, ["registry", "backup", `--data-dir=${dataDir}`, "saved.db"], {
+    env: { QUORATE_REPLACE_AFTER: "1m" },
+  });
   expect(await backUp(`--data-dir=${dataDir}`, "--to=backups")).toMatch(
     /saved in backups as discovery-\S+\.backup/,
   );
@@ -90,7 +92,7 @@ test("the registry is backed up to a file and to a folder, and comes back from b
   expect(await restored.curl("--fail", `${pathname}/_config/size`)).toContain('"value":"3"');
 });
 
-test("the service issues a join URL, and whatever needs the agent says that it is missing", async (context) => {
+test.concurrent("the service issues a join URL, and whatever needs the agent says that it is missing", async (context) => {
   const [lab] = openLab(context, nothing);
   const { binary, service } = await shared(lab);
   expect(await lab.ok(binary, ["--help"])).toContain("self-healing");
