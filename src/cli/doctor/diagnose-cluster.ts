@@ -221,9 +221,9 @@ export async function diagnosePeers(
   const reachable = new Set(
     peers.filter((peer) => peer.answer !== undefined && !isStranger(peer)).map(({ url }) => url),
   );
-  const endpoints = members
-    .filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)))
-    .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const reached = members.filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)));
+  const endpoints = reached.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const isMajorityReachable = reached.length > members.length / 2;
   const isOpenToken = listing !== undefined && !startsLate;
   const isJudged = context.agents?.isJudged === true;
   const clientProbe = new ServerProbe(clientTls, timeoutMs);
@@ -239,6 +239,7 @@ export async function diagnosePeers(
     closedPeerUrls: [],
     takenUrls,
     isOpenToken,
+    isMajorityReachable,
     newcomerUrls: isNew ? [...own] : [],
     size: listing?.clusterId === (running && formatId(running.clusterId)) ? listing?.size : undefined,
     isJudged,
@@ -257,6 +258,7 @@ export async function diagnosePeers(
         : sick.flatMap(({ peerURLs }) => peerURLs),
     peers,
     strangers,
+    isMajorityReachable,
     founded: members.filter(
       ({ clientUrls }) => isOpenToken && clientUrls.some((url) => responding.includes(url)),
     ),

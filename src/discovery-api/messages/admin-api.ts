@@ -13,7 +13,7 @@ export interface RunningCluster {
   /** Untrusted, so escape them before you display them. */
   readonly versions: readonly string[];
   readonly seen_at?: TimeText | undefined;
-  readonly contact?: "now" | "within the hour" | undefined;
+  readonly contact?: "within the minute" | "within the hour" | undefined;
 }
 
 export interface TokenSummary

@@ -29,9 +29,12 @@ export function adviseOnTaken(taken: "name" | "url", holder: Registered, isSameM
 
 /**
  * A complete token keeps its founders, so only the cluster can correct one. Replacing it is safe whether or not it has
- * ever run.
+ * ever run, but etcd only adds a member if it reaches a majority at their peer URLs. Without that majority, the cluster
+ * can still have a leader, because members with wrong URLs dial the others, so those must keep running.
  */
-export function adviseOnWrongFounder(id: string): string {
+export function adviseOnWrongFounder(id: string, isMajorityReachable = true): string {
+  if (!isMajorityReachable)
+    return `keep all members running, run \`etcdctl member update ${quoteForShell(id)} --peer-urls=URL\`, and then restart it with that URL; if that times out and the cluster has no data yet, see \`quorate docs troubleshoot/repair start-over\``;
   return `stop it, run \`etcdctl member remove ${quoteForShell(id)}\` and \`etcdctl member add NAME --peer-urls=URL\`, and start it with an empty data directory and the printed settings instead of its discovery flags`;
 }
 

@@ -295,7 +295,7 @@ export const RUNNING_CLUSTER = defineObject<RunningCluster>({
   versions: describe(v.array(TEXT), "the members' versions of etcd; untrusted"),
   seen_at: describeOptional(TIME, "time at which a majority last answered, or of the last reported check"),
   contact: describeOptional(
-    defineChoice(["now", "within the hour"]),
+    defineChoice(["within the minute", "within the hour"]),
     "the last contact in words, if it may be later than `seen_at`, which is only stored once an hour",
   ),
 });

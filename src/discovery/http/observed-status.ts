@@ -41,5 +41,5 @@ function explainUnobserved({ follower }: HttpServices, cluster: Followed): strin
     return `this service does not look at clusters; to follow this one, ${SYNC_ADVICE}`;
   if (!follower.mayLookAt(cluster))
     return `this service may not look at this cluster's network; ask its operator to set --follow, or ${SYNC_ADVICE}`;
-  return `the service has not seen this cluster; if it runs with mutual peer TLS, behind a firewall or at other addresses, ${SYNC_ADVICE}`;
+  return `the service has not seen this cluster; if its members are running, check their peer URLs with \`quorate doctor URL\`; if it runs with mutual peer TLS, behind a firewall or at other addresses, ${SYNC_ADVICE}`;
 }

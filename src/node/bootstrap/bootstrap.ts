@@ -15,12 +15,14 @@ import {
   type RegistrationMark,
   type TokenProtocol,
 } from "#discovery-api/client/registration/token-protocol.ts";
+import { adviseOnWrongFounder } from "#discovery-api/messages/boot-advice.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { explainUnstartedFounder } from "#etcd-api/peers/unstarted-founder.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
 import { looksLikeJoinUrl } from "#etcd-core/config/agent-only.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { DEFAULT_NAME } from "#etcd-core/config/node-flags.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
@@ -202,6 +204,7 @@ async function bootstrapByDiscovery(config: NodeConfig, tools: BootstrapTools): 
     );
   } catch (error) {
     if (hasCode(error, "duplicate_id")) await checkNotUnstarted(config, tools);
+    if (error instanceof ClusterFullError) checkNotMistypedFounder(config, error);
     if (!(error instanceof RefusedError) || config.discoveryFallback !== "proxy") throw error;
     if (!EXTRA_ERRORS.has(error.code)) throw error;
     // The service may have rejected this node after another one took the last place, and a proxy needs no place.
@@ -217,6 +220,30 @@ async function bootstrapByDiscovery(config: NodeConfig, tools: BootstrapTools): 
     await registerProxy(config, signal);
     return { type: "proxy", ...toFirstPeers(founders) };
   }
+}
+
+/**
+ * A founder registers with a wrong peer URL, the others complete the token, and the founder comes back with the right
+ * URL. As a proxy, it would look healthy and leave the cluster with a dead voter.
+ * @throws RefusedError duplicate_name
+ */
+function checkNotMistypedFounder(config: NodeConfig, { values }: ClusterFullError): void {
+  const { members, token } = buildInitialCluster(values, getDiscoveryToken(config));
+  const urls = members.get(config.name);
+  if (
+    urls === undefined ||
+    config.name === DEFAULT_NAME ||
+    urls.some((url) => config.advertisePeerUrls.includes(url))
+  )
+    return;
+  const replacement = adviseOnWrongFounder(formatId(computeMemberId(urls, token)));
+  throw new RefusedError(
+    "duplicate_name",
+    `discovery: cluster is full, and the name ${JSON.stringify(config.name)} is taken by its founder at ${urls.join(",")}`,
+    {
+      advice: `if that is this member with a wrong peer URL, ${replacement}; to run a proxy, give it a unique --name`,
+    },
+  );
 }
 
 /** The node asks its peers itself, because the service may not reach them. @throws RefusedError founder_unstarted */

@@ -363,6 +363,47 @@ describe.each([
     const list = /ETCD_INITIAL_CLUSTER="(.*)"/.exec(printed)?.[1];
     await site.start(3, { bootstrap: [`--initial-cluster=${list}`, "--initial-cluster-state=existing"] });
     await expectHealthy(site);
+    await expect.poll(() => site.readPage(), { timeout: 30_000 }).not.toContain(wrong);
+  });
+
+  test("wrong peer URLs of most founders", async (context) => {
+    const site = await Site.open(context, needed, protocol);
+    await site.register(1);
+    await site.register(2, { url: "http://10.0.1.2:2381" });
+    await site.start(3, { url: "http://10.0.1.3:2381" });
+    await eventually("the cluster has a leader", () => site.runEtcdctl("endpoint", "health"));
+    expect(await site.readPage()).toContain("check their peer URLs with quorate doctor");
+    const report = await site.runDoctor();
+    const updates = [2, 3].map((n) => {
+      const advice = new RegExp(
+        `10.0.1.${n}:2381(?:(?!2381).)*?etcdctl (member update \\w+ --peer-urls=)URL`,
+      );
+      return advice.exec(report)?.[1] ?? report;
+    });
+    for (const [at, update] of updates.entries()) {
+      await site.runEtcdctl(...`${update}${getPeerUrl(at + 2)}`.split(" "));
+      await site.start(at + 2);
+      await eventually("the cluster has a leader", () => site.runEtcdctl("endpoint", "health"));
+    }
+    await expectHealthy(site);
+  });
+
+  test("a peer URL that is corrected after the token has completed", async (context) => {
+    const site = await Site.open(context, needed, protocol);
+    await site.register(1, { url: "http://10.0.1.1:2381" });
+    await site.wipe(1);
+    await site.register(2);
+    await site.start(3);
+    const page = await eventually(
+      "the page has advice",
+      async () => /member remove \w+/.exec(await site.readPage())?.[0],
+    );
+    const member = await site.start(1);
+    await member.waitForOutput(/cluster is full/);
+    expect(await site.runDoctor(1)).toContain(page);
+    // etcd only logs its own text.
+    const isOurs = needed.type === "found" && needed.value.command !== undefined;
+    expect(member.output.includes(page)).toBe(isOurs);
   });
 
   test("a data directory that is emptied while the member waits", async (context) => {

@@ -42,6 +42,8 @@ export interface HealthInput extends HealthFacts {
   readonly isJudged?: boolean;
   /** The peer URLs at which another cluster answers. */
   readonly takenUrls?: readonly string[];
+  /** Whether most members accept connections at their peer URLs. */
+  readonly isMajorityReachable?: boolean;
   /** Whether the cluster was founded with an open token. */
   readonly isOpenToken?: boolean;
 }
@@ -130,7 +132,7 @@ function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpo
       const predicate = `has never started at ${facts.addedAt}, but already counts toward the quorum`;
       // Only a cluster with a quorum can replace a member.
       const advice = responding.some(({ serves }) => serves)
-        ? `if that peer URL is wrong, ${adviseOnWrongFounder(facts.id)}; otherwise ${START_LATE_FOUNDER}`
+        ? `if that peer URL is wrong, ${adviseOnWrongFounder(facts.id, input.isMajorityReachable)}; otherwise ${START_LATE_FOUNDER}`
         : START_LATE_FOUNDER;
       return { ...facts, cause: { code: "member_unstarted", predicate, advice } };
     }),

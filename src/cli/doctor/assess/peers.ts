@@ -38,6 +38,7 @@ export interface PeersInput {
   readonly strangers?: readonly PeerFacts[];
   /** The members of an open token's cluster that respond at their client URLs. */
   readonly founded?: readonly Member[];
+  readonly isMajorityReachable?: boolean;
 }
 
 export const MUTE: readonly string[] = ["refused", "silent", "unresponsive"];
@@ -103,7 +104,7 @@ function assessPeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
     const member = input.founded?.find(({ peerUrls }) => peerUrls.includes(url));
     if (member === undefined || !["refused", "silent", "unknownHost"].includes(connection.type))
       return [finding];
-    const fix = `if that peer URL is wrong, ${adviseOnWrongFounder(formatId(member.id))}; otherwise ${finding.fix}`;
+    const fix = `if that peer URL is wrong, ${adviseOnWrongFounder(formatId(member.id), input.isMajorityReachable)}; otherwise ${finding.fix}`;
     return [{ ...finding, fix }];
   }
   const { shown } = connection;

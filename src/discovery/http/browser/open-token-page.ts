@@ -69,6 +69,10 @@ export function renderOpenTokenPage(view: ClusterPageData<OpenCluster>): PageCon
     seen?.[0] === "good" && missing.length > 0
       ? (["warning", "A founder has never answered", seen[2]] as const)
       : (seen ?? describeProgress(cluster));
+  const founderUrls = new Set(listRegisteredVoters(cluster).flatMap(({ peerUrls }) => peerUrls));
+  const hasChanged = observed?.members.some(
+    ({ peer_urls }) => !peer_urls.every((url) => founderUrls.has(url)),
+  );
   const quotedDoctor = `${formatQuorateCommand(view)} doctor ${quoteForShell(discoveryUrl)}`;
   const main = html`${verdict(tone, title, withLabel(cluster, detail))}
 <progress class="${tone}" max="${running?.size ?? cluster.size}" value="${seen ? (running?.answering ?? 0) : listRegisteredVoters(cluster).length}" aria-label="${title}"></progress>
@@ -85,7 +89,7 @@ ${section("use", "Use the cluster", renderUseSection(cluster, view))}
     fold("proxy", "Add a proxy or a member", renderFurtherMachine(view)),
     renderRefusalHistory(view),
     fold("removal", "Remove a registration", renderRemovalCommands(view)),
-    fold("result", "Static member list", renderStaticMembers(cluster)),
+    fold("result", "Static member list", hasChanged ? undefined : renderStaticMembers(cluster)),
     fold("dns", "DNS records", renderDnsRecords(view)),
     renderTokenFacts(view),
   ]}</div>

@@ -23,7 +23,13 @@ export function renderOpenRefusal(
   const holder = listRemovable(view.cluster).find(({ id }) =>
     refusal.advice?.includes(`DISCOVERY_URL/${id}\``),
   );
-  if (holder === undefined) return renderRefusal(refusal, view.now, lengthMax);
+  if (holder === undefined) {
+    const isRemoved = refusal.advice?.includes("DISCOVERY_URL/") === true && !isComplete(view.cluster);
+    const advice = isRemoved
+      ? "that registration has been removed since, so start this member again"
+      : refusal.advice;
+    return renderRefusal({ ...refusal, advice }, view.now, lengthMax);
+  }
   const advice = refusal.advice?.replace(/`curl [^`]*`/, "the command below");
   return renderRefusal({ ...refusal, advice }, view.now, lengthMax, renderRemovalCommand(view, holder));
 }

@@ -95,7 +95,7 @@ export function describeRunningCluster(
     answering: isSeen || state === "silent" ? countVoters(listMembersIn(cluster, "answers")) : undefined,
     versions: listVersions(members),
     seen_at: toTimeText(seenAt),
-    contact: isWatched ? "now" : isRecent ? "within the hour" : undefined,
+    contact: isWatched ? "within the minute" : isRecent ? "within the hour" : undefined,
   };
 }
 

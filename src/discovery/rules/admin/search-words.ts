@@ -1,4 +1,4 @@
-/** The console's search, in which every word must occur in a token's hash, its fields, its members' names or their peer URLs. */
+/** The console's search, in which every word must occur in a token's hash, its fields, its members' names or their URLs. */
 
 import type { TokenCluster } from "../cluster.ts";
 import { getObservation, isCustom } from "../cluster.ts";
@@ -14,7 +14,9 @@ const NAME_LENGTH_MAX = 63;
  * field.
  */
 export function parseSearch(search: string): readonly string[] {
-  return (search.toLowerCase().match(/\S+/g) ?? []).map((word) => (FIELD.test(word) ? ` ${word} ` : word));
+  return (search.toLowerCase().match(/[^\s,]+/g) ?? []).map((word) =>
+    FIELD.test(word) ? ` ${word} ` : word,
+  );
 }
 
 /** Whether a cluster matches all words. @param words A result of `parseSearch`. */
@@ -34,9 +36,10 @@ function listUnindexedTexts(cluster: TokenCluster): string[] {
   const observed = getObservation(cluster)?.members ?? [];
   const members = [...listCurrentMembers(cluster), ...observed];
   const name = isCustom(cluster) ? [cluster.token] : [];
-  return [...name, ...members.flatMap((it) => [it.name.slice(0, NAME_LENGTH_MAX), ...it.peerUrls])].map(
-    (it) => it.toLowerCase().replaceAll(" ", "_"),
-  );
+  return [
+    ...name,
+    ...members.flatMap((it) => [it.name.slice(0, NAME_LENGTH_MAX), ...it.peerUrls, ...it.clientUrls]),
+  ].map((it) => it.toLowerCase().replaceAll(" ", "_"));
 }
 
 /** Returns a lower-case text such as `HASH label:staging from:10.0.0.1 member:infra0 `. */

@@ -61,7 +61,7 @@ function findStateWarnings({ observation }: Followed): string[] {
     {
       seen: [],
       silent: since
-        ? `no majority of the cluster has answered since ${since}, so the client records keep its last members; if it was restored elsewhere or under other names, ${SWITCH_ADVICE}`
+        ? `no majority of the cluster has answered since ${since}, so the client records keep its last members; start them, or run \`quorate doctor URL\`; if it was restored elsewhere or under other names, ${SWITCH_ADVICE}`
         : [],
       locked: `the service cannot see this cluster, so the client records do not follow it; ${SYNC_ADVICE}`,
       superseded:

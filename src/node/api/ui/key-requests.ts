@@ -194,8 +194,8 @@ async function saveKey(keys: KeyAccess, draft: Draft & { value: string }): Promi
     revision === 0
       ? html`This key exists already. Choose another name, or <a href="${buildQueryLink({ key })}">open the key</a>.`
       : current === undefined
-        ? html`Another client deleted this key first. Save again to create it.`
-        : html`Another client changed this key first. Compare your text with the stored value below.`;
+        ? html`The key was deleted after you opened the form. Save again to create it.`
+        : html`The key was changed after you opened the form. Compare your text with the stored value below.`;
   const next = { ...draft, revision: revision === 0 ? 0 : (current?.revision ?? 0) };
   return { ...renderEditPage(next, { notice: banner("bad", "Not saved", text), current }), status: 409 };
 }
@@ -204,7 +204,7 @@ async function deleteKey(keys: KeyAccess, key: string, revision: number): Promis
   const isDeleted = (await keys.change(key, revision, undefined)) !== undefined;
   const current = isDeleted ? undefined : await keys.find(key);
   if (current === undefined) return seeOther(buildQueryLink({ folder: getParentFolder(key), deleted: key }));
-  const text = html`Another client changed this key first. Review its value below, and try again.`;
+  const text = html`The key was changed after you opened the page. Review its value below, and try again.`;
   return { ...prepend(banner("bad", "Not deleted", text), renderKeyPage(current, true, false)), status: 409 };
 }
 

@@ -123,7 +123,7 @@ export function renderKeyPage(view: KeyView, mayWrite: boolean, isRaw: boolean):
   return {
     title: displayKey(key),
     main: html`${renderBreadcrumbs(key)}<div class="heading"><h1>${displayKey(key)}</h1>${isEditable ? edit : ""}</div>
-${renderValue(view, isRaw)}
+${mayWrite && !isEditable ? html`<p class="hint">A form would alter this value, because it is binary, long or has carriage returns. Change it with <code>quorate ctl put</code>.</p>` : ""}${renderValue(view, isRaw)}
 <dl class="pairs card">${[...facts, ["Size", formatHumanBytes(value.length)]].map(([name, fact]) => html`<div><dt>${name}</dt><dd>${fact}</dd></div>`)}</dl>
 ${mayWrite ? html`<form method="post" action="?"><details id="deletion"><summary>Delete this key</summary><input type="hidden" name="key" value="${key}"><input type="hidden" name="revision" value="${revision}"><button class="danger" name="delete" value="yes">Delete permanently</button></details></form>` : ""}`,
   };

@@ -120,7 +120,7 @@ test("the page and token show have the present members, and the page's commands 
   const cluster = await run("a", [1, 2, 4], { members });
   clock.now += 50 * MINUTE_MS;
   expect(await cluster.page()).toMatch(
-    /<h1>The cluster is healthy.*3 of 3 members answer\. Last contact: now\./s,
+    /<h1>The cluster is healthy.*3 of 3 members answer\. Last contact: within the minute\./s,
   );
 
   await cluster.see([1, 4], { members });
@@ -132,7 +132,7 @@ test("the page and token show have the present members, and the page's commands 
   expect(page).toContain("ETCDCTL_ENDPOINTS=http://10.0.0.1:4001,http://10.0.0.4:4001 ");
   const shown = formatTokenDetails(await cluster.details());
   expect(shown).toMatch(
-    /State: +degraded: 2 of 3 members answer\nLast contact: +now\nProblem: +m2 is down; start/,
+    /State: +degraded: 2 of 3 members answer\nLast contact: +within the minute\nProblem: +m2 is down; start/,
   );
   expect(shown).toMatch(/^<i>m4 +4 +member +answers +3\.5\.21 +\S+ +http:\/\/10\.0\.0\.4:4001$/m);
 });
@@ -179,7 +179,7 @@ test("the last contact is only now while the service itself looks", async () => 
   const [watched, synced] = [await run("watched"), await run("synced", FOUNDERS, { sync: "own" })];
   const readContacts = async () =>
     (await Promise.all([watched.details(), synced.details()])).map(({ running }) => running?.contact);
-  expect(await readContacts()).toEqual(["now", "within the hour"]);
+  expect(await readContacts()).toEqual(["within the minute", "within the hour"]);
   follower.mayLook = false;
   expect(await readContacts()).toEqual(["within the hour", "within the hour"]);
   clock.now += 4 * HOUR_MS;
@@ -204,7 +204,7 @@ test("the API and the console list each cluster's state, and filter by it", asyn
   }
   const table = formatTokenList(await list("complete"), clock.now);
   expect(table.split("\n")).toHaveLength(6);
-  expect(table).toMatch(/degraded +2\/3 +3\.5\.21 +now .* m3 is down$/m);
+  expect(table).toMatch(/degraded +2\/3 +3\.5\.21 +within the minute .* m3 is down$/m);
   expect(table).toMatch(/silent +0\/3 +3\.5\.21 +3m ago .* no member answers$/m);
   expect(await read("/admin/list?filter=degraded")).toMatch(/m3 is down.*3 members.*etcd 3\.5\.21.*<td>now</);
 });

@@ -358,3 +358,17 @@ test("the page sorts the members by name, but lists latecomers in the order of t
   for (const n of [10, 2, 9, 3, 1]) await harness.put(`${path}/a${n}`, `infra${n}=http://10.0.0.${n}:2380`);
   expect((await fetchPage(harness, path)).match(/(?<=<b>infra)\d+/g)?.join(" ")).toBe("2 9 10 3 1");
 });
+
+test("a rejection no longer advises a removal once that has been done", async () => {
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken();
+  const readNotices = async () => {
+    const page = await (await app.request(path, { headers: { Accept: "text/html" } })).text();
+    return /<div id="notices">.*?<section/s.exec(page)?.[0];
+  };
+  await put(`${path}/a1`, "a=http://10.0.0.91:2380");
+  await put(`${path}/a2`, "a=http://10.0.0.1:2380");
+  expect(await readNotices()).toContain("curl -X DELETE");
+  await app.request(`${path}/a1`, { method: "DELETE" });
+  expect(await readNotices()).toMatch(/^(?!.*curl).*removed since, so start this member again/s);
+});

@@ -260,6 +260,7 @@ test("a search finds a member's address or host name, and a custom token's name"
   for (const [label, name] of Object.entries({ plain: "Shop-Production", secret }))
     await discovery.createCustom(`_etcd/registry/${name}` as Token, { size: 3, settings: { label } });
   expect(await names("list?search=10.0.0.2:2380")).toEqual(["open"]);
+  expect(await names("list?search=open,+b")).toEqual(["open"]);
   expect(await names("list?search=listed+etcd-1.example.COM")).toEqual(["listed"]);
   expect(await names("list?search=shop-production")).toEqual(["plain"]);
   expect(await names("list?search=peerurls")).toEqual([]);
