@@ -32,7 +32,8 @@ test("a token never appears in the log", async () => {
     return (await fetch(`${url}/${id}?prevExist=false`, { method: "PUT", body })).status;
   };
   expect(await put("ab", "a=http://10.0.0.1:2380")).toBe(201);
-  expect(await put("ab", "other=http://10.0.0.1:2380")).toBe(412);
+  expect(await put("ab", "other=http://10.0.0.1:2380")).toBe(400);
+  expect(await put("ab", "a=http://10.0.0.2:2380")).toBe(412);
   expect(await put("ac", "malformed")).toBe(400);
   expect((await fetch(`${url}/ab?wait=true&waitIndex=1`)).status).toBe(200);
   expect((await fetch(`${url}/zz`)).status).toBe(404);

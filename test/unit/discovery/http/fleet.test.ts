@@ -206,7 +206,9 @@ test("the API and the console list each cluster's state, and filter by it", asyn
   expect(table.split("\n")).toHaveLength(6);
   expect(table).toMatch(/degraded +2\/3 +3\.5\.21 +within the minute .* m3 is down$/m);
   expect(table).toMatch(/silent +0\/3 +3\.5\.21 +3m ago .* no member answers$/m);
-  expect(await read("/admin/list?filter=degraded")).toMatch(/m3 is down.*3 members.*etcd 3\.5\.21.*<td>now</);
+  expect(await read("/admin/list?filter=degraded")).toMatch(
+    /m3 is down.*3 members.*etcd 3\.5\.21.*<td>within the minute</,
+  );
 });
 
 test("the console and the metrics agree on what needs attention, and a cluster that is gone stops after a day", async () => {
