@@ -274,8 +274,7 @@ export class DiscoveryClient {
       return this.#parseDetails(response);
     // An owner key looks like an admin key, so only the service can tell them apart.
     const path = toEditPath(await this.#resolve(name, options));
-    const service = { ...this.#service, signal: options.signal };
-    const deletion = await send(service, { method: "DELETE", path, redirect: "manual" });
+    const deletion = await this.#send({ method: "DELETE", path }, options);
     if (deletion.status !== 200) throw toServiceError(deletion);
     return undefined;
   }
@@ -336,16 +335,13 @@ export class DiscoveryClient {
   }
 
   /** Returns the networks that use the most storage or were rejected most often. It needs an admin key. */
-  async showStorage(limit = 100, { signal }: CallOptions = {}): Promise<StorageUse> {
-    const response = await send(
-      { ...this.#service, signal },
-      { method: "GET", path: "admin/storage", query: { limit }, redirect: "manual" },
-    );
+  async showStorage(limit = 100, options: CallOptions = {}): Promise<StorageUse> {
+    const response = await this.#send({ method: "GET", path: "admin/storage", query: { limit } }, options);
     return parseAdminResponse(this.#server, response, STORAGE_USE);
   }
 
   /** Deletes tokens and tombstones in bulk, and returns their numbers by network. It needs an admin key. */
-  async purge(request: PurgeRequest, { signal }: CallOptions = {}): Promise<PurgeCount[]> {
+  async purge(request: PurgeRequest, options: CallOptions = {}): Promise<PurgeCount[]> {
     const { networks, olderThanMs, newerThanMs, silentForMs, includeProtected, ...others } = request;
     const ages = {
       "silent-for": toDurationParameter(silentForMs),
@@ -358,10 +354,7 @@ export class DiscoveryClient {
       let cursor: string | undefined;
       do {
         const query = { ...others, ...ages, network, "include-protected": includeProtected, cursor };
-        const response = await send(
-          { ...this.#service, signal },
-          { method: "POST", path: "admin/storage/purge", query, redirect: "manual" },
-        );
+        const response = await this.#send({ method: "POST", path: "admin/storage/purge", query }, options);
         const step = parseAdminResponse(this.#server, response, PURGE_RESULT);
         addPurgeCounts(counts, step.networks);
         cursor = this.#advance(cursor, step.next);
@@ -423,15 +416,12 @@ export class DiscoveryClient {
   }
 
   /** Follows the cursor until it has `count` tokens or the registry ends. */
-  async #list(filters: ServiceQuery, count: number, { signal }: CallOptions): Promise<TokenSummary[]> {
+  async #list(filters: ServiceQuery, count: number, options: CallOptions): Promise<TokenSummary[]> {
     const tokens: TokenSummary[] = [];
     let cursor: string | undefined;
     do {
       const query = { ...filters, limit: Math.min(PAGE_TOKENS_MAX, count - tokens.length), cursor };
-      const response = await send(
-        { ...this.#service, signal },
-        { method: "GET", path: "admin/tokens", query, redirect: "manual" },
-      );
+      const response = await this.#send({ method: "GET", path: "admin/tokens", query }, options);
       const page = parseAdminResponse(this.#server, response, TOKEN_LIST);
       cursor = this.#advance(cursor, page.next);
       tokens.push(...page.tokens);
@@ -451,7 +441,12 @@ export class DiscoveryClient {
   /** @param request Its path is the folder of the admin API, which is `tokens` by default. */
   async #sendToToken(name: string, request: ServiceRequest, options: CallOptions): Promise<HttpResponse> {
     const path = `admin/${request.path ?? "tokens"}/${encodeURIComponent(await this.#resolve(name, options))}`;
-    return send({ ...this.#service, signal: options.signal }, { ...request, path, redirect: "manual" });
+    return this.#send({ ...request, path }, options);
+  }
+
+  /** Follows no redirect, because the request carries the key. */
+  #send(request: ServiceRequest, { signal }: CallOptions): Promise<HttpResponse> {
+    return send({ ...this.#service, signal }, { ...request, redirect: "manual" });
   }
 
   async #editMember(

@@ -5,7 +5,9 @@ import type { Token } from "../rules/cluster.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
 import type { StorageOptions } from "./storage-limit.ts";
 
-export interface DiscoveryOptions extends StorageOptions {
+export interface DiscoveryOptions
+  extends StorageOptions,
+    Pick<Rules, "clusterTtlMs" | "clientPort" | "zones" | "reservedNames"> {
   /** The service takes ownership of the registry and closes it, even if the service fails to start. */
   readonly registry: Registry;
   /** Milliseconds since 1970. Default: the system's clock. */
@@ -16,14 +18,10 @@ export interface DiscoveryOptions extends StorageOptions {
   readonly mintToken?: () => Token;
   /** Default: a week. */
   readonly tokenTtlMs?: number;
-  readonly clusterTtlMs?: Rules["clusterTtlMs"];
   /** The largest `size` of a token, in voting members. Default: 100. */
   readonly maxSize?: number;
   /** Domains that clusters may own, including subdomains. Default: none. */
   readonly allowedDomains?: readonly string[];
-  readonly clientPort?: Rules["clientPort"];
-  readonly zones?: Rules["zones"];
-  readonly reservedNames?: Rules["reservedNames"];
   /** How often to delete expired tokens. 0 disables it, and eviction too. Default: 5 minutes. */
   readonly gcIntervalMs?: number;
   /** Whether other name servers copy the zones. Expired tokens are then deleted without waiting for `gcIntervalMs`. */

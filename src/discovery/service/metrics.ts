@@ -95,21 +95,14 @@ export class ServiceMetrics {
       "quorate_storage_bytes",
       "The storage limit, the part of it that is free for new tokens, and the size and limit of strangers' signed and permanent tokens",
       () => {
-        const {
-          limit,
-          free,
-          protected: used,
-          protectedLimit,
-          permanent,
-          permanentLimit,
-        } = discovery.storage.state;
+        const { state } = discovery.storage;
         return Object.entries({
-          limit,
-          free,
-          protected: used,
-          protected_limit: protectedLimit,
-          permanent,
-          permanent_limit: permanentLimit,
+          limit: state.limit,
+          free: state.free,
+          protected: state.protected,
+          protected_limit: state.protectedLimit,
+          permanent: state.permanent,
+          permanent_limit: state.permanentLimit,
         });
       },
       ["of"],

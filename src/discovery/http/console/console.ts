@@ -105,7 +105,7 @@ export function createConsole(services: HttpServices): App {
     const view = await loadListView(services, c, getLinks(c), attention, query, PAGE_TOKENS);
     return serveConsolePage(c, renderListPage(view));
   });
-  app.on(["GET", "POST"], "/admin/networks", serveNetworks(services, serveConsolePage));
+  app.on(["GET", "POST"], "/admin/networks", (c) => serveNetworks(services, c));
   app.post("/admin/list", (c) => handleSearch(services, c, getLinks(c)));
   app.get(
     "/admin/token",

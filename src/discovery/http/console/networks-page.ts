@@ -18,8 +18,8 @@ import { getErrorMessage, hasCode } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { banner, formatMessageHtml, hiddenFields, type Markup, seeOther } from "#net/web/components.ts";
-import { getRelativeRoot, type Page, type PageContent } from "#net/web/page.ts";
-import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
+import type { PageContent } from "#net/web/page.ts";
+import type { HttpContext, HttpServices } from "../context.ts";
 import {
   defineFromFlags,
   getFormParameters,
@@ -27,6 +27,7 @@ import {
   parseParameters,
   trimFields,
 } from "../parameters.ts";
+import { getRootPath, serveConsolePage } from "./layout.ts";
 
 const ROWS_MAX = 50;
 const INPUTS = [
@@ -44,31 +45,25 @@ const FIELDS = defineFromFlags({
 });
 
 /** A GET shows the list, or with `preview` what a purge would delete. A POST deletes it. */
-export function serveNetworks(
-  services: HttpServices,
-  respond: (c: HttpContext, content: PageContent, more?: Partial<Page>) => Promise<Response>,
-): HttpHandler {
-  return async (c) => {
-    const path = `${getRelativeRoot(c.req.url)}admin/networks`;
-    if (c.req.method === "POST") {
-      await purge(services, readQuery(services, getFormParameters(c)), c.get("caller"));
-      return seeOther(`${path}?deleted`);
-    }
-    const given = trimFields(getQueryParameters(c));
-    const list = (notice: Markup | ""): PageContent =>
-      renderList(services.discovery.storage.describe(ROWS_MAX), path, given, notice);
-    if (!given.has("preview"))
-      return respond(c, list(given.has("deleted") ? banner("good", "Tokens deleted", html``) : ""));
-    try {
-      const query = readQuery(services, given);
-      return await respond(c, renderPreview(query, await purge(services, query), path));
-    } catch (error) {
-      if (!hasCode(error, "bad_parameter")) throw error;
-      return respond(c, list(banner("bad", "Check the filters", formatMessageHtml(getErrorMessage(error)))), {
-        status: 400,
-      });
-    }
-  };
+export async function serveNetworks(services: HttpServices, c: HttpContext): Promise<Response> {
+  const path = `${getRootPath(c)}admin/networks`;
+  if (c.req.method === "POST") {
+    await purge(services, readQuery(services, getFormParameters(c)), c.get("caller"));
+    return seeOther(`${path}?deleted`);
+  }
+  const given = trimFields(getQueryParameters(c));
+  const list = (notice: Markup | ""): PageContent =>
+    renderList(services.discovery.storage.describe(ROWS_MAX), path, given, notice);
+  if (!given.has("preview"))
+    return serveConsolePage(c, list(given.has("deleted") ? banner("good", "Tokens deleted", html``) : ""));
+  try {
+    const query = readQuery(services, given);
+    return await serveConsolePage(c, renderPreview(query, await purge(services, query), path));
+  } catch (error) {
+    if (!hasCode(error, "bad_parameter")) throw error;
+    const notice = banner("bad", "Check the filters", formatMessageHtml(getErrorMessage(error)));
+    return serveConsolePage(c, list(notice), { status: 400 });
+  }
 }
 
 /** Parses the filters of a purge. A form also sends its empty fields, and one `network` field for each network. */

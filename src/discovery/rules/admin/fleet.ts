@@ -1,6 +1,8 @@
 /** Says how a token's running cluster is, for the pages, the lists, the metrics and the purge, so that they agree. Pure. */
+
 import type { RunningCluster } from "#discovery-api/messages/admin-api.ts";
 import type { ObservedCondition, ObservedState } from "#discovery-api/messages/token-status.ts";
+import { toOptionalIsoTime } from "#lib/format-time.ts";
 import { plural } from "#lib/plural.ts";
 import type { Token, TokenCluster } from "../cluster.ts";
 import { listCurrentVoters } from "../current-members.ts";
@@ -82,7 +84,7 @@ export function describeRunningCluster(
       state,
       size: listCurrentVoters(cluster).length,
       versions: listVersions(getStoredReport(cluster)?.health?.members),
-      seen_at: toTimeText(assessTokenHealth(cluster, now)?.checkedAt),
+      seen_at: toOptionalIsoTime(assessTokenHealth(cluster, now)?.checkedAt),
     };
   const { members, seenAt, isSynced, unlistedCount = 0 } = cluster.observation ?? {};
   const countVoters = (known: readonly KnownMember[]): number => known.filter((it) => it.isVoter).length;
@@ -94,7 +96,7 @@ export function describeRunningCluster(
     size: countVoters(listKnownMembers(cluster)) - listMembersIn(cluster, "absent").length + unlistedCount,
     answering: isSeen || state === "silent" ? countVoters(listMembersIn(cluster, "answers")) : undefined,
     versions: listVersions(members),
-    seen_at: toTimeText(seenAt),
+    seen_at: toOptionalIsoTime(seenAt),
     contact: isWatched ? "within the minute" : isRecent ? "within the hour" : undefined,
   };
 }
@@ -109,8 +111,4 @@ export function describeAnswers({ state, size, answering }: RunningCluster): str
 
 function listVersions(members: readonly { readonly version?: string | undefined }[] = []): string[] {
   return [...new Set(members.flatMap(({ version }) => version || []))].toSorted();
-}
-
-function toTimeText(ms: number | undefined): string | undefined {
-  return ms === undefined ? undefined : new Date(ms).toISOString();
 }
