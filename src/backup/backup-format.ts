@@ -1,6 +1,6 @@
 /** The names and contents of backups. */
 import { createHmac, timingSafeEqual } from "node:crypto";
-import { abbreviateToken } from "#discovery-api/signed/messages.ts";
+import { abbreviateToken } from "#discovery-api/messages/protocol.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { BackupInfo } from "./backup-info.ts";
 import type { Chunks } from "./destination.ts";

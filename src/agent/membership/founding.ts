@@ -10,17 +10,11 @@ import {
   type InitialCluster,
 } from "#discovery-api/client/registration/initial-cluster.ts";
 import type { Registrant } from "#discovery-api/client/registration/rules.ts";
+import { CLOCK_SKEW_MAX_MS, REPLACED_MAX } from "#discovery-api/messages/protocol.ts";
 import { checkFounderProtection } from "#discovery-api/signed/check-protection.ts";
 import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";
 import { listMemberPeerUrls, sharesUrl } from "#discovery-api/signed/members.ts";
-import {
-  CLOCK_SKEW_MAX_MS,
-  type Descriptor,
-  type Envelope,
-  REPLACED_MAX,
-  type Report,
-  type SignedRegistration,
-} from "#discovery-api/signed/messages.ts";
+import type { Descriptor, Envelope, Report, SignedRegistration } from "#discovery-api/signed/messages.ts";
 import { isSameProtection, type Protection } from "#discovery-api/signed/protection.ts";
 import { isSameFounder, reachesMajority, supersedes } from "#discovery-api/signed/supersedes.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";

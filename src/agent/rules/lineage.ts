@@ -3,7 +3,8 @@
  * agents use that record to fence their members. Pure.
  */
 
-import { REPLACED_MAX, type Report, type ReportedMember } from "#discovery-api/signed/messages.ts";
+import { REPLACED_MAX } from "#discovery-api/messages/protocol.ts";
+import type { Report, ReportedMember } from "#discovery-api/signed/messages.ts";
 import { comparePositions, type LogPosition } from "#etcd-api/peers/log-position.ts";
 import type { Contact } from "./contact.ts";
 

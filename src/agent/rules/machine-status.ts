@@ -1,12 +1,8 @@
 /** A machine's status, as its agent gives it. `quorate status`, doctor, health reports, liveness and recovery all use it. Pure. */
 
 import type { MemberEvidence } from "#discovery-api/health/member-health.ts";
-import {
-  abbreviateToken,
-  type Report,
-  type ReportedAlarm,
-  type ReportedMember,
-} from "#discovery-api/signed/messages.ts";
+import { abbreviateToken } from "#discovery-api/messages/protocol.ts";
+import type { Report, ReportedAlarm, ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { Protection } from "#discovery-api/signed/protection.ts";
 import type { LogPosition } from "#etcd-api/peers/log-position.ts";
 import type { DataFormat, ProgramVersion } from "#etcd-core/cluster/check-version.ts";

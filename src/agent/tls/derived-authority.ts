@@ -11,7 +11,7 @@ import {
   type KeyObject,
   X509Certificate,
 } from "node:crypto";
-import { abbreviateToken } from "#discovery-api/signed/messages.ts";
+import { abbreviateToken } from "#discovery-api/messages/protocol.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { type CertificateRequest, issueCertificate, type ValidityPeriod } from "#net/pki/certificate.ts";
 import type { Issuer } from "#net/pki/signing.ts";

@@ -10,7 +10,8 @@ import {
   type ReportFacts,
 } from "#discovery-api/client/signed/next-report.ts";
 import { readIfKnown, repeatIfStale } from "#discovery-api/client/signed/signed-token.ts";
-import { abbreviateToken, type Report, type SignedTokenSettings } from "#discovery-api/signed/messages.ts";
+import { abbreviateToken } from "#discovery-api/messages/protocol.ts";
+import type { Report, SignedTokenSettings } from "#discovery-api/signed/messages.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { REPORTED_GENERATION_MAX } from "../rules/lineage.ts";

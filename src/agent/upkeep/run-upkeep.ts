@@ -5,8 +5,9 @@
 
 import type { Logger } from "pino";
 import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
+import { abbreviateToken } from "#discovery-api/messages/protocol.ts";
 import { hasMoved } from "#discovery-api/signed/members.ts";
-import { abbreviateToken, type ReportedMember } from "#discovery-api/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import {
   EnvironmentError,

@@ -7,7 +7,7 @@ import { loadAgent } from "#cli/support/load-agent.ts";
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import { extractToken } from "#discovery-api/client/http/token-url.ts";
 import { SEE_START_OVER } from "#discovery-api/client/registration/rules.ts";
-import { SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
+import { SIGNED_TOKEN } from "#discovery-api/messages/protocol.ts";
 import { looksLikeJoinUrl } from "#etcd-core/config/agent-only.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";

@@ -1,10 +1,29 @@
 /**
- * The headers, forms and texts that the service and its clients must agree on, apart from JSON. Other releases send and
+ * The headers, forms, limits and texts that the service and its clients must agree on, apart from JSON. Other releases send and
  * expect them too, so they must not change. Pure.
  */
 
 /** The tokens that `/new` creates have 32 lower-case hex digits, or 40 as in the examples of etcd's documentation. */
 export const MINTED_TOKEN = /^(?:[0-9a-f]{32}|[0-9a-f]{40})$/;
+
+/** A signed token has 48 hex digits, so nobody can create an open token of the same name. */
+export const SIGNED_TOKEN = /^[0-9a-f]{48}$/;
+
+/**
+ * Shortens a token. The result is enough to tell two clusters or two secrets apart, but not to find the token's page.
+ */
+export function abbreviateToken(token: string): string {
+  return token.slice(0, 12);
+}
+
+/** If two clocks differ by more than this, one of them is considered wrong. */
+export const CLOCK_SKEW_MAX_MS = 600_000;
+
+/** A report names at most this many replaced clusters, and drops the oldest. */
+export const REPLACED_MAX = 16;
+
+/** The prefix of the DNS label that is derived from a token's hash. */
+export const HASHED_LABEL_PREFIX = "dns";
 
 /** The request header that makes `/new` safe to retry. */
 export const IDEMPOTENCY_HEADER = "Idempotency-Key";

@@ -1,17 +1,12 @@
 /** Collects the facts about a cluster from its last report and its machines' announcements, and has them judged. Pure. */
+
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/messages/protocol.ts";
 import { isMajority } from "#lib/quorum.ts";
 import type { MachineFacts, MemberFacts } from "../health/facts.ts";
 import { type Cause, createFinding, type Finding, findCauses, formatMinute } from "../health/finding.ts";
 import { type ClusterState, judgeCluster, type Verdict } from "../health/judge-cluster.ts";
 import type { MemberHealthWord } from "../health/member-health.ts";
-import {
-  type Announcement,
-  CLOCK_SKEW_MAX_MS,
-  type Health,
-  type MemberHealth,
-  type Report,
-  type ReportedMember,
-} from "./messages.ts";
+import type { Announcement, Health, MemberHealth, Report, ReportedMember } from "./messages.ts";
 
 /** The service asks an unchanged cluster for a report this often. */
 export const REPORT_INTERVAL_MS = 300_000;

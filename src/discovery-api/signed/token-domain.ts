@@ -1,7 +1,7 @@
 /** A token's DNS name: a hash of the token, in a zone of the discovery service. */
 // The public API must load on Node 18, which has no export named `hash`.
 import crypto from "node:crypto";
-import { HASHED_LABEL_PREFIX } from "./messages.ts";
+import { HASHED_LABEL_PREFIX } from "../messages/protocol.ts";
 
 /**
  * Makes this hash differ from the token's hash in logs. It must never change, because running clusters have their DNS

@@ -1,6 +1,6 @@
 /** Whether a stored token is live, expired or deleted, and the errors for a request that needs another state or kind. Pure. */
 
-import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/messages/protocol.ts";
 import {
   getExpiry,
   type OpenCluster,

@@ -8,7 +8,7 @@ import {
   parseTimestamp,
   signName,
 } from "#backup/backup-format.ts";
-import { abbreviateToken } from "#discovery-api/signed/messages.ts";
+import { abbreviateToken } from "#discovery-api/messages/protocol.ts";
 import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
 import { type Event, EventSchema, type KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
 import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";

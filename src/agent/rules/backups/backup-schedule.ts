@@ -2,7 +2,7 @@
 
 import { BackupError } from "#backup/backup-error.ts";
 import { type BackupInfo, compareNewestFirst } from "#backup/backup-info.ts";
-import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/messages/protocol.ts";
 import { hasCode, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { BackupRequest } from "../agent-api.ts";

@@ -1,6 +1,7 @@
 /** Combines what the machines say about their backups, for a report and for a listing. Pure. */
 
-import { CLOCK_SKEW_MAX_MS, type Health } from "#discovery-api/signed/messages.ts";
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/messages/protocol.ts";
+import type { Health } from "#discovery-api/signed/messages.ts";
 import { toReportedText } from "#discovery-api/signed/parse-message.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { ListedBackup, MachineStatus } from "../machine-status.ts";

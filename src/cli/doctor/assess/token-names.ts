@@ -2,7 +2,7 @@
  * Findings about the DNS names that a discovery service generates for a token. Members that boot with `--discovery-srv`
  * keep these names as their peer URLs for life, while the names last only as long as the token. Pure.
  */
-import { HASHED_LABEL_PREFIX } from "#discovery-api/signed/messages.ts";
+import { HASHED_LABEL_PREFIX } from "#discovery-api/messages/protocol.ts";
 import { error, type Finding, warning } from "../finding.ts";
 import { getUrlHost } from "../hosts.ts";
 

@@ -1,6 +1,7 @@
 /** Reads and changes a signed token at its service, and trusts only what the token's key has signed. */
 
-import { CHALLENGE_HEADER, CLOCK_SKEW_MAX_MS, type Envelope } from "#discovery-api/signed/messages.ts";
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/messages/protocol.ts";
+import { CHALLENGE_HEADER, type Envelope } from "#discovery-api/signed/messages.ts";
 import { selectTokenDomains } from "#discovery-api/signed/token-domain.ts";
 import type { TokenKey, Unsigned } from "#discovery-api/signed/token-key.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";

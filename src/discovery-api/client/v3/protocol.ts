@@ -4,7 +4,7 @@
  * etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 
-import { SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
+import { SIGNED_TOKEN } from "#discovery-api/messages/protocol.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { RefusedError } from "#lib/errors.ts";

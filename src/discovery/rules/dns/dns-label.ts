@@ -3,7 +3,7 @@
  * they must not reveal the token, which grants access to its cluster. The label of a generated token is therefore a
  * hash, which only the registry can map back to the token. Pure.
  */
-import { HASHED_LABEL_PREFIX, SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
+import { HASHED_LABEL_PREFIX, SIGNED_TOKEN } from "#discovery-api/messages/protocol.ts";
 import { toHashedLabel } from "#discovery-api/signed/token-domain.ts";
 import type { OpenCluster } from "../cluster.ts";
 import { getCustomLabel, isMintedToken } from "./domain-name.ts";

@@ -1,6 +1,5 @@
 /** The rules for host names and domains, and the forms of DNS labels (see dns-label.ts). Pure. */
-import { MINTED_TOKEN } from "#discovery-api/messages/protocol.ts";
-import { HASHED_LABEL_PREFIX } from "#discovery-api/signed/messages.ts";
+import { HASHED_LABEL_PREFIX, MINTED_TOKEN } from "#discovery-api/messages/protocol.ts";
 import type { Token } from "../cluster.ts";
 import { rejectRequest } from "../rejection.ts";
 

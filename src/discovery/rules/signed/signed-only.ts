@@ -1,5 +1,5 @@
 /** Keeps etcd's discovery protocols, which carry no signature, away from signed tokens. Pure. */
-import { SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
+import { SIGNED_TOKEN } from "#discovery-api/messages/protocol.ts";
 import type { Token } from "../cluster.ts";
 import { rejectRequest } from "../rejection.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
-import { abbreviateToken } from "#discovery-api/signed/messages.ts";
+import { abbreviateToken } from "#discovery-api/messages/protocol.ts";
 import { awaitBackup } from "#test/support/lab/fleet/await-backup.ts";
 import { Fleet } from "#test/support/lab/fleet/fleet.ts";
 import type { Host } from "#test/support/lab/fleet/host.ts";

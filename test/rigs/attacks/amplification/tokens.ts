@@ -1,8 +1,7 @@
 /** Each kind of token: the schema of what a stranger can put into it, and the requests that do so. */
 import * as v from "valibot";
 import { TOKEN_SETTINGS, type TokenSettings, toParameterName } from "#discovery/rules/settings.ts";
-import { CHALLENGE_HEADER } from "#discovery-api/signed/messages.ts";
-import { MESSAGE_FIELDS } from "#discovery-api/signed/parse-message.ts";
+import { CHALLENGE_HEADER, MESSAGE_FIELDS } from "#discovery-api/signed/messages.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
 import { signWith } from "#test/support/sign-for-service.ts";

@@ -6,7 +6,7 @@
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import type { BackupInfo } from "#backup/backup-info.ts";
-import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/messages/protocol.ts";
 import type { Backup } from "../backups.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 import { findEntry, hasWrite } from "../etcd/log.ts";

@@ -1,7 +1,8 @@
 /** The real client signs messages, and an attacker or another service replays them. */
 import { expect, test } from "vitest";
 import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
-import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/messages/protocol.ts";
+import { ANNOUNCEMENT_TTL_MS } from "#discovery-api/signed/messages.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { HttpClient } from "#net/client/outside-client.ts";
 import {

@@ -21,8 +21,9 @@ import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-messa
 import { applyExpiry } from "#discovery/rules/token-state.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import { buildNextReport } from "#discovery-api/client/signed/next-report.ts";
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/messages/protocol.ts";
 import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";
-import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
+import { ANNOUNCEMENT_TTL_MS } from "#discovery-api/signed/messages.ts";
 import { parseMessage } from "#discovery-api/signed/parse-message.ts";
 import { REPORT_INTERVAL_MS } from "#discovery-api/signed/reported-health.ts";
 import type { Unsigned } from "#discovery-api/signed/token-key.ts";

@@ -10,7 +10,7 @@ import { deriveBackupKeys } from "#backup/backup-format.ts";
 import { openDestination } from "#backup/backup-store.ts";
 import { openSignedToken } from "#cli/support/open-signed-token.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
-import { abbreviateToken } from "#discovery-api/signed/messages.ts";
+import { abbreviateToken } from "#discovery-api/messages/protocol.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
