@@ -166,7 +166,6 @@ type NodeCode =
   | "log_file"
   | "log_gone"
   | "malformed_stream"
-  | "member_moved"
   | "members_differ"
   | "newer_database"
   | "no_bcrypt"

@@ -2,23 +2,21 @@
  * Holds the requests and connections that arrive before their handler is ready. etcd leaves them in the kernel's accept
  * queue.
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-
-export type RequestHandler = (incoming: IncomingMessage, outgoing: ServerResponse) => void;
 
 /** The limit on held requests. Any more get a 503 at once. */
 const REQUESTS_MAX = 1024;
 
-const respondNotStarted: RequestHandler = (_incoming, outgoing) => {
+const respondNotStarted: RequestListener = (_incoming, outgoing) => {
   outgoing.writeHead(503, { "Content-Type": "text/plain", Connection: "close" }).end("not started\n");
 };
 
 export class HeldRequests {
   readonly #held = new Map<ServerResponse, IncomingMessage>();
-  #handler: RequestHandler | undefined;
+  #handler: RequestListener | undefined;
 
-  readonly onRequest: RequestHandler = (incoming, outgoing) => {
+  readonly onRequest: RequestListener = (incoming, outgoing) => {
     if (this.#handler !== undefined) {
       this.#handler(incoming, outgoing);
     } else if (this.#held.size >= REQUESTS_MAX) {
@@ -30,7 +28,7 @@ export class HeldRequests {
   };
 
   /** Passes the held requests, and all later ones, to `handler`. */
-  release(handler: RequestHandler): void {
+  release(handler: RequestListener): void {
     this.#handler = handler;
     for (const [outgoing, incoming] of this.#held) handler(incoming, outgoing);
     this.#held.clear();

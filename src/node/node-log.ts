@@ -37,32 +37,31 @@ export function createEarlyLogger(): EarlyLogger {
   return Object.assign(logger, { useFormat });
 }
 
-export class NodeLog {
-  /** Setting its `level` also changes the level of its children. */
-  readonly logger: Logger;
-
-  /** @throws EnvironmentError log_file if a file cannot be opened. */
-  constructor({
-    logLevel,
-    logFormat = "auto",
-    logOutputs,
-    enableLogRotation = false,
-  }: Pick<NodeConfig, "logLevel" | "logFormat" | "logOutputs" | "enableLogRotation">) {
-    const isDebug = (): boolean => this.logger.isLevelEnabled("debug");
-    const outputs = logOutputs.map((name) => {
-      const output = openOutput(name, enableLogRotation);
-      return {
-        ...output,
-        format: selectLineFormat(logFormat, output, { wording: createNodeWording(), isDebug }),
-      };
-    });
-    this.logger = createLoggerWithSink(logLevel, (entry) => {
-      for (const { format, write } of outputs) {
-        const text = hideUrlSecrets(format(entry));
-        if (text !== "") write(text);
-      }
-    });
-  }
+/**
+ * Setting the logger's `level` also changes the level of its children.
+ * @throws EnvironmentError log_file if a file cannot be opened.
+ */
+export function createNodeLogger({
+  logLevel,
+  logFormat = "auto",
+  logOutputs,
+  enableLogRotation = false,
+}: Pick<NodeConfig, "logLevel" | "logFormat" | "logOutputs" | "enableLogRotation">): Logger {
+  const isDebug = (): boolean => logger.isLevelEnabled("debug");
+  const outputs = logOutputs.map((name) => {
+    const output = openOutput(name, enableLogRotation);
+    return {
+      ...output,
+      format: selectLineFormat(logFormat, output, { wording: createNodeWording(), isDebug }),
+    };
+  });
+  const logger = createLoggerWithSink(logLevel, (entry) => {
+    for (const { format, write } of outputs) {
+      const text = hideUrlSecrets(format(entry));
+      if (text !== "") write(text);
+    }
+  });
+  return logger;
 }
 
 /** A file stays open until the process exits. Writes are synchronous, so an exit loses no line. */

@@ -40,7 +40,6 @@ import {
 import { createNodeMetrics, registerFeatureMetrics } from "./member/node-metrics.ts";
 import { hasNoCertificate, openTlsSide } from "./member/node-tls.ts";
 import { type RunningNode, startNode } from "./member/start.ts";
-import type { NodeLog } from "./node-log.ts";
 import { getDowngradeEnabled } from "./peer/cluster-http.ts";
 
 /** The time that client requests in flight get to finish at shutdown. */
@@ -65,7 +64,7 @@ export type ClusterFull = Extract<Bootstrap, { readonly type: "proxy" }>;
  */
 export async function startMember(
   config: NodeConfig,
-  log: NodeLog,
+  log: Logger,
   signal: AbortSignal,
 ): Promise<StartedMember | ClusterFull> {
   const lifecycle = new MemberLifecycle(config, log);
@@ -80,7 +79,7 @@ export async function startMember(
 /** Tracks the parts that are open, so that a failed start and a shutdown close them in the same way. */
 class MemberLifecycle {
   readonly #config: NodeConfig;
-  readonly #log: NodeLog;
+  readonly #log: Logger;
   readonly #logger: Logger;
   readonly #peerListeners: Listener[] = [];
   readonly #clientListeners: Listener[] = [];
@@ -92,10 +91,10 @@ class MemberLifecycle {
   #grpc: GrpcServer | undefined = undefined;
   #node: RunningNode | undefined = undefined;
 
-  constructor(config: NodeConfig, log: NodeLog) {
+  constructor(config: NodeConfig, log: Logger) {
     this.#config = config;
     this.#log = log;
-    this.#logger = log.logger.child({ caller: "node/start" });
+    this.#logger = log.child({ caller: "node/start" });
   }
 
   async run(signal: AbortSignal): Promise<StartedMember | ClusterFull> {
@@ -160,7 +159,7 @@ class MemberLifecycle {
       tokens,
       registry,
       metrics: createNodeMetrics(registry),
-      logger: this.#log.logger,
+      logger: this.#log,
     });
     this.#node = node;
     const v3Api = this.#openV3(node, tokens, registry);
@@ -174,9 +173,9 @@ class MemberLifecycle {
       gateway: this.#openGateway(node, v3Api),
       ui: this.#buildUiOptions(node, v3Api),
       setLogLevel: (level) => {
-        this.#log.logger.level = level;
+        this.#log.level = level;
       },
-      logger: this.#log.logger,
+      logger: this.#log,
     });
     this.#api = api;
     const grpc = this.#openGrpc(v3Api, api);
@@ -194,7 +193,7 @@ class MemberLifecycle {
   /** @throws UsageError, EnvironmentError */
   #openTokens(): AuthTokens {
     const { authToken, authTokenTtlSeconds } = this.#config.v3;
-    const logger = this.#log.logger.child({ caller: "etcd-core/state/auth" });
+    const logger = this.#log.child({ caller: "etcd-core/state/auth" });
     return openAuthTokens(authToken, authTokenTtlSeconds, (fields, msg) => logger.warn(fields, msg));
   }
 
@@ -208,7 +207,7 @@ class MemberLifecycle {
       maxRequestBytes,
       isExtensive: metrics === "extensive",
       registry,
-      logger: this.#log.logger,
+      logger: this.#log,
     });
     return this.#v3Api;
   }
@@ -223,7 +222,7 @@ class MemberLifecycle {
       clientCertAuth: clientTls.clientCertAuth,
       serverVersion: () => node.v3.node.serverVersion,
       isAuthEnabled: () => node.v3.node.machine.auth.isEnabled,
-      logger: this.#log.logger.child({ caller: "node/api/v3/gateway" }),
+      logger: this.#log.child({ caller: "node/api/v3/gateway" }),
     });
   }
 
@@ -237,13 +236,12 @@ class MemberLifecycle {
       identifyCaller: v3Api.identifyCaller,
       mayWrite: this.#config.uiWrite,
       quotaBytes: this.#config.v3.quotaBytes,
-      logger: this.#log.logger.child({ caller: "node/api/ui" }),
+      logger: this.#log.child({ caller: "node/api/ui" }),
     };
   }
 
   #openGrpc(v3Api: V3Api, api: V2Api): GrpcServer {
     const { v3, maxRequestBytes } = this.#config;
-    const { logger } = this.#log;
     const grpc = new GrpcServer({
       methods: v3Api.methods,
       limits: {
@@ -257,7 +255,7 @@ class MemberLifecycle {
       },
       fallback: createFallback(rejectOtherSites(api.listener, "client", this.#config, this.#logger)),
       metrics: v3Api.getMethodMetrics,
-      logger,
+      logger: this.#log,
     });
     this.#grpc = grpc;
     return grpc;
@@ -282,7 +280,7 @@ class MemberLifecycle {
       fetchVersion: (url, timeoutMs) => getVersion(url, { tls, timeoutMs }),
       isDowngradeEnabled: (url, timeoutMs) => getDowngradeEnabled(url, { tls, timeoutMs }),
     };
-    const logger = this.#log.logger.child({ caller: "node/bootstrap" });
+    const logger = this.#log.child({ caller: "node/bootstrap" });
     return bootstrap(this.#config, { names: systemResolver, client, logger, signal });
   }
 

@@ -11,7 +11,7 @@ import { OWN_FLAGS } from "#etcd-core/config/quorate-variables.ts";
 import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { checkDataOwner } from "#etcd-core/data-dir/check-data-owner.ts";
 import { openDataDir } from "#etcd-core/data-dir/data-dir.ts";
-import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
+import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
 import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
@@ -21,12 +21,12 @@ import { systemResolver, useNameServers } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
 import { readAssets } from "#net/web/assets.ts";
-import { type BootstrapTools, findProxyPeers, loadTokenLookup } from "#node/bootstrap/bootstrap.ts";
+import { findProxyPeers, loadTokenLookup } from "#node/bootstrap/bootstrap.ts";
 import { type ClusterSource, createSrvLookup } from "#node/bootstrap/cluster-source.ts";
 import type { StopReason } from "#node/member/engine.ts";
-import { createEarlyLogger, NodeLog } from "#node/node-log.ts";
+import { createEarlyLogger, createNodeLogger } from "#node/node-log.ts";
 import { startProxy } from "#node/proxy/start.ts";
-import { startMember } from "#node/start.ts";
+import { type StartedMember, startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
 import { type Command, printHelp } from "../support/command.ts";
 import { formatManual } from "../support/manual.ts";
@@ -38,10 +38,7 @@ const PROXY_DEADLINE_MS = 5000;
 const CALLER = "cli/commands/node";
 
 /** A running member or proxy. */
-interface Serving {
-  readonly stopped: Promise<StopReason>;
-  stop(): Promise<void>;
-}
+type Serving = StartedMember;
 
 const USAGE = "Usage: quorate node [FLAGS]\n";
 
@@ -73,13 +70,13 @@ export const node: Command = {
     // Read these before the bootstrap, which can wait for days.
     readAssets();
     useNameServers(config.nameServers);
-    let log: NodeLog;
+    let log: Logger;
     try {
-      log = new NodeLog(config);
+      log = createNodeLogger(config);
     } catch (error) {
       return reportFlagError(error, early);
     }
-    const logger = log.logger.child({ caller: CALLER });
+    const logger = log.child({ caller: CALLER });
     logRuntimeProblems(logger);
     logClockJumps(logger);
     logger.info({ args: ["quorate", "node", ...hideArguments(argv)] }, MSG.running);
@@ -104,7 +101,7 @@ function reportFlagError(error: unknown, early: Logger): number {
     process.stderr.write(`${hideSecrets(error.message)}\n${USAGE}\`quorate node --help\` lists the flags.\n`);
     return 2;
   }
-  if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
+  if (!isExpectedError(error)) throw error;
   if (error.code === "variable_shadowed") early.fatal(error.message);
   else early.warn({ error }, MSG.invalidFlags);
   if (error.code === "advertise_client_urls") early.warn({ error }, MSG.noClientUrls);
@@ -117,7 +114,7 @@ function reportFlagError(error: unknown, early: Logger): number {
  */
 export function runProxy(config: NodeConfig, source: Partial<ClusterSource>): Promise<number> {
   useNameServers(config.nameServers);
-  const log = new NodeLog(config);
+  const log = createNodeLogger(config);
   return runUntilStopped(config, log, (signal) => startAsProxy(config, source, log, signal));
 }
 
@@ -127,10 +124,10 @@ export function runProxy(config: NodeConfig, source: Partial<ClusterSource>): Pr
  */
 async function runUntilStopped(
   config: NodeConfig,
-  log: NodeLog,
+  log: Logger,
   open: (signal: AbortSignal) => Promise<Serving>,
 ): Promise<number> {
-  const logger = log.logger.child({ caller: CALLER });
+  const logger = log.child({ caller: CALLER });
   const starting = new AbortController();
   const signalled = waitForStopSignal((second) => {
     logger.warn({ signal: second }, "received a second signal; exiting immediately");
@@ -143,7 +140,7 @@ async function runUntilStopped(
     serving = await open(starting.signal);
   } catch (error) {
     if (starting.signal.aborted) return abandonStart(await signalled, logger);
-    if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
+    if (!isExpectedError(error)) throw error;
     logStartFailure(error, config, logger.child({ caller: "node/start-failure" }));
     return 1;
   }
@@ -174,8 +171,8 @@ function toExitCode(reason: StopReason, logger: Logger): number {
 }
 
 /** Chooses between member and proxy: first by the data directory, then by the flags, then by discovery. */
-async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Promise<Serving> {
-  const logger = log.logger.child({ caller: CALLER });
+async function start(config: NodeConfig, log: Logger, signal: AbortSignal): Promise<Serving> {
+  const logger = log.child({ caller: CALLER });
   checkDataOwner(config);
   const kind = openDataDir(config.dataDir, logger);
   if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
@@ -193,37 +190,24 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
   return startAsProxy(config, { findPeers: () => Promise.resolve(member) }, log, signal);
 }
 
-/**
- * Returns the bootstrap tools for a proxy. It needs no peer client, because it queries members over its own
- * connections.
- */
-function createProxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
-  const unused = (): Promise<never> => Promise.reject(new Error("a proxy does not use the peer client"));
-  return {
-    names: systemResolver,
-    client: { fetchMembers: unused, fetchVersion: unused, isDowngradeEnabled: unused },
-    logger: logger.child({ caller: "node/bootstrap" }),
-    signal,
-  };
-}
-
 async function startAsProxy(
   config: NodeConfig,
   given: Partial<ClusterSource>,
-  log: NodeLog,
+  log: Logger,
   signal: AbortSignal,
 ): Promise<Serving> {
+  const tools = { names: systemResolver, logger: log.child({ caller: "node/bootstrap" }), signal };
   const source: ClusterSource = {
-    findPeers: () => findProxyPeers(config, createProxyTools(log, signal)),
+    findPeers: () => findProxyPeers(config, tools),
     lookUpSrv: createSrvLookup(config),
     lookUpToken: given.readReport === undefined ? await loadTokenLookup(config, signal) : undefined,
     ...given,
   };
-  const proxy = await startProxy(config, source, log.logger.child({ caller: "node/proxy" }));
+  const proxy = await startProxy(config, source, log.child({ caller: "node/proxy" }));
   // A proxy has no log or store that an exception could corrupt, so it keeps running after a bug.
   process.removeAllListeners("uncaughtException");
-  process.on("uncaughtException", (error) => logBug(log.logger.child({ caller: CALLER }), "unknown", error));
-  log.logger.child({ caller: CALLER }).info({ "client-urls": proxy.clientUrls }, MSG.proxyReady);
+  process.on("uncaughtException", (error) => logBug(log.child({ caller: CALLER }), "unknown", error));
+  log.child({ caller: CALLER }).info({ "client-urls": proxy.clientUrls }, MSG.proxyReady);
   return { stopped: new Promise(() => {}), stop: () => proxy.close(PROXY_DEADLINE_MS) };
 }
 

@@ -2,16 +2,10 @@
 import { existsSync, lstatSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
-import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { type DataLocation, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { listMatchingPaths } from "#lib/files/check-owner.ts";
 import { checkLinks } from "#lib/files/foreign-files.ts";
-
-interface Directories {
-  readonly dataDir: string;
-  /** Empty if the log is in the data directory. */
-  readonly walDir: string;
-}
 
 /**
  * Locks a member's data directory, which fails if the member is running, and runs `work`.
@@ -19,7 +13,7 @@ interface Directories {
  * @throws RefusedError no_database, foreign_link; EnvironmentError data_dir_in_use
  */
 export async function withStoppedMember<T>(
-  { dataDir, walDir }: Directories,
+  { dataDir, walDir }: DataLocation,
   work: (folder: string) => Promise<T>,
 ): Promise<T> {
   const folder = join(dataDir, "member/snap");

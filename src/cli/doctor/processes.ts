@@ -1,8 +1,9 @@
 /** Finds the processes that hold a port or a data directory, using Linux's /proc. Only root sees other users' processes. */
 
-import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { readdirSync, readlinkSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { getAgentLockPath } from "#etcd-core/data-dir/data-paths.ts";
+import { readOrEmpty } from "#lib/files/read-or-empty.ts";
 import type { ListenAddress } from "#net/server/listen.ts";
 
 export interface Process {
@@ -81,7 +82,7 @@ function readListeningSockets(): ReadonlyMap<string, number | string> {
   return sockets;
 }
 
-const readProc = (path: string): string => ignoreErrors(() => readFileSync(`/proc/${path}`, "utf8")) ?? "";
+const readProc = (path: string): string => readOrEmpty(`/proc/${path}`);
 
 function readInode(path: string): string | undefined {
   const stats = ignoreErrors(() => statSync(path, { bigint: true }));

@@ -2,7 +2,7 @@
 
 import type { DescMessage } from "@bufbuild/protobuf";
 import { encodeMessage } from "../proto/codec.ts";
-import { Maintenance, type ResponseHeader, Watch } from "../proto/gen/rpc_pb.ts";
+import { Maintenance, Watch } from "../proto/gen/rpc_pb.ts";
 import { formatId } from "../proto/member-id.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import type { RpcMethod } from "../proto/rpc-method.ts";
@@ -28,25 +28,20 @@ export async function checkClusterId(open: OpenCall, clusterId: bigint): Promise
   if (seen !== clusterId) throw new WrongClusterError(seen, clusterId);
 }
 
-/** Returns the ID of the server's cluster. @throws RpcError */
-export async function readClusterId(open: OpenCall): Promise<bigint | undefined> {
-  return (await readHeader(open))?.clusterId;
-}
-
 /**
- * Gets a response header from the server. It tries a watch first, because recent etcd releases deny `Status` to an
+ * Returns the ID of the server's cluster. It tries a watch first, because recent etcd releases deny `Status` to an
  * anonymous client, whereas even a denied watch has a header. A learner serves no watches, so it is asked for its
- * status.
+ * status. @throws RpcError
  */
-async function readHeader(open: OpenCall): Promise<ResponseHeader | undefined> {
+export async function readClusterId(open: OpenCall): Promise<bigint | undefined> {
   try {
     const watch = open(Watch.method.watch);
     watch.write({ requestUnion: { case: "createRequest", value: { key: Uint8Array.of(0) } } });
-    for await (const { header } of watch) return header;
+    for await (const { header } of watch) return header?.clusterId;
     return undefined;
   } catch (error) {
     if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.learnerUnsupported.message) throw error;
     const { status } = Maintenance.method;
-    return (await open(status).exchange(encodeMessage(status.input, {}))).header;
+    return (await open(status).exchange(encodeMessage(status.input, {}))).header?.clusterId;
   }
 }

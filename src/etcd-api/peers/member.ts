@@ -11,10 +11,7 @@ export interface Member {
 }
 
 /** The attributes that a member publishes (`/0/members/<id>/attributes`). */
-export interface Attributes {
-  readonly name: string;
-  readonly clientUrls: readonly string[];
-}
+export type Attributes = Pick<Member, "name" | "clientUrls">;
 
 /** Whether a peer URL or a client URL uses TLS. */
 export function isSecure(url: string): boolean {

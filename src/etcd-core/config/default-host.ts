@@ -2,8 +2,8 @@
  * Finds the address at which other machines most likely reach this one. It replaces `localhost` in the default
  * advertised URLs of a node that listens on all addresses. Source: etcd `pkg/netutil/routes_linux.go`.
  */
-import { readFileSync } from "node:fs";
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
+import { readOrEmpty } from "#lib/files/read-or-empty.ts";
 
 type Interfaces = NodeJS.Dict<NetworkInterfaceInfo[]>;
 
@@ -43,12 +43,3 @@ export function chooseDefaultHost(
 }
 
 const ZERO = "00000000";
-
-function readOrEmpty(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    // Without /proc, the node keeps advertising localhost.
-    return "";
-  }
-}

@@ -29,7 +29,7 @@ import {
 } from "./etcd-dialect.ts";
 import { FEATURE_GATES, FEATURES } from "./feature-gates.ts";
 import { checkNodeSettings } from "./node-checks.ts";
-import type { NodeConfig, TlsFlags } from "./node-config.ts";
+import { type NodeConfig, pickUnchangedSettings, type TlsFlags } from "./node-config.ts";
 import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
 import {
   DEFAULT_CLIENT_URL,
@@ -270,64 +270,34 @@ function buildNodeConfig(
   const dataDir = settings.dataDir === "" ? `${settings.name}.etcd` : settings.dataDir;
   if (settings.dataDir === "") early.warn({ "data-dir": dataDir }, MSG.defaultDataDir);
   return {
-    name: settings.name,
+    ...pickUnchangedSettings(settings),
     dataDir,
-    walDir: settings.walDir,
-    snapshotCount: settings.snapshotCount,
     snapshotCountSince36: settings.snapshotCountSince36,
     snapshotCatchUpEntries: settings.snapshotCatchupEntries,
-    maxSnapshots: settings.maxSnapshots,
-    maxWals: settings.maxWals,
     heartbeatMs: settings.heartbeatInterval,
     electionMs: settings.electionTimeout,
-    initialElectionTickAdvance: settings.initialElectionTickAdvance,
     pinnedVersion: settings.clusterVersion === "auto" ? undefined : settings.clusterVersion,
-    maxLearners: settings.maxLearners,
-    preVote: settings.preVote,
-    strictReconfigCheck: settings.strictReconfigCheck,
-    maxRequestBytes: settings.maxRequestBytes,
-    unsafeNoFsync: settings.unsafeNoFsync,
-    forceNewCluster: settings.forceNewCluster,
 
-    listenPeerUrls: settings.listenPeerUrls,
-    listenClientUrls: settings.listenClientUrls,
-    listenClientHttpUrls: settings.listenClientHttpUrls,
-    listenMetricsUrls: settings.listenMetricsUrls,
     advertisePeerUrls: advertised.peers,
     advertiseClientUrls: advertised.clients,
 
     initialCluster: resolveInitialCluster(settings, advertised.peers),
-    initialClusterState: settings.initialClusterState,
-    initialClusterToken: settings.initialClusterToken,
-    discovery: settings.discovery,
-    discoveryProxy: settings.discoveryProxy,
-    discoveryFallback: settings.discoveryFallback,
-    discoverySrv: settings.discoverySrv,
-    discoverySrvName: settings.discoverySrvName,
     nameServers: settings.nameServer,
     discoveryTls: getDiscoveryTlsFiles(settings),
     discoveryV3: buildDiscoveryV3Config(settings, fileOnly.discoveryServerName),
 
     v3: buildV3Config(settings),
 
-    enableV2: settings.enableV2,
-    uiWrite: settings.uiWrite,
-    v2Deprecation: settings.v2Deprecation,
-    cors: settings.cors,
-    hostWhitelist: settings.hostWhitelist,
     metrics: settings.metrics === "extensive" ? "extensive" : "basic",
 
     clientTls: buildClientTls(settings, fileOnly.clientAllowedCommonNames),
     peerTls: buildPeerTls(settings),
     selfSignedCertValidityYears: settings.selfSignedCertValidity,
-    cipherSuites: settings.cipherSuites,
     tlsMinVersion: toNodeTlsVersion(settings.tlsMinVersion) ?? "TLSv1.2",
     tlsMaxVersion: toNodeTlsVersion(settings.tlsMaxVersion),
-    socketReusePort: settings.socketReusePort,
     raftReadTimeoutMs: settings.raftReadTimeout,
     raftWriteTimeoutMs: settings.raftWriteTimeout,
 
-    proxy: settings.proxy,
     proxyLendsCert: settings.proxyLendCert,
     proxyFailureWaitMs: settings.proxyFailureWait,
     proxyRefreshIntervalMs: settings.proxyRefreshInterval,

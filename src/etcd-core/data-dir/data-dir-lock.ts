@@ -5,12 +5,13 @@
  * releases when the process ends. etcd ignores this file and locks its own with flock, so we look for those in
  * /proc/locks.
  */
-import { type BigIntStats, readFileSync, statSync } from "node:fs";
+import { type BigIntStats, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import Database from "better-sqlite3";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { readOrEmpty } from "#lib/files/read-or-empty.ts";
 
 export interface DataDirLock {
   release(): void;
@@ -93,13 +94,8 @@ function describeLockHolder(paths: readonly string[]): string | undefined {
 
 /** Returns the ID of the process that holds each flock, keyed by the file's `major:minor:inode`. */
 function readFlocks(): ReadonlyMap<string, string> {
-  let text: string;
-  try {
-    text = readFileSync("/proc/locks", "utf8");
-  } catch {
-    // Without /proc/locks we can detect only other quorate processes.
-    return new Map();
-  }
+  // Without /proc/locks we can detect only other quorate processes.
+  const text = readOrEmpty("/proc/locks");
   const holders = new Map<string, string>();
   // 1: FLOCK  ADVISORY  WRITE 1234 fe:00:5678 0 EOF
   for (const [, pid = "", major = "", minor = "", inode = ""] of text.matchAll(

@@ -5,11 +5,11 @@ import type { Member } from "#etcd-api/peers/member.ts";
 import { decodeContext } from "#etcd-api/peers/member-json.ts";
 import { EnvironmentError, getErrorMessage, hasCode } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
-import { hasBboltData, readBbolt } from "../bbolt/reader.ts";
+import { hasBboltData } from "../bbolt/reader.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { readFileConsistentIndex } from "../storage/consistent-index.ts";
+import { type DatabaseFile, withDatabaseFile } from "../storage/database-file.ts";
 import { findNewestGeneration, getGenerationPath } from "../storage/generations.ts";
-import { type FileContents, readSqlite } from "../storage/sqlite/sqlite-file.ts";
 import { walExists } from "../wal/wal.ts";
 import { getDataPaths } from "./data-paths.ts";
 
@@ -48,29 +48,8 @@ interface DatabaseSummary {
  * @throws EnvironmentError backend_damaged, or another code if a file cannot be read.
  */
 export function readDatabases(folder: string): readonly DatabaseSummary[] {
-  const path = join(folder, "db");
   try {
-    const generation = existsSync(folder) ? findNewestGeneration(folder) : 0;
-    const found: DatabaseSummary[] = [];
-    if (generation > 0)
-      found.push(
-        readSqlite(getGenerationPath(folder, generation), (file) =>
-          summarize(
-            file,
-            file.entries("members").map(([, value]) => value),
-          ),
-        ),
-      );
-    if (hasBboltData(path))
-      found.push(
-        readBbolt(path, (file) =>
-          summarize(
-            file,
-            Array.from(file.items("members"), ({ value }) => value),
-          ),
-        ),
-      );
-    return found;
+    return listDatabases(folder).map((path) => withDatabaseFile(path, summarizeDatabase));
   } catch (cause) {
     if (cause instanceof EnvironmentError) throw cause;
     const code = hasCode(cause, "bbolt_damaged") ? "backend_damaged" : "data_dir";
@@ -80,9 +59,17 @@ export function readDatabases(folder: string): readonly DatabaseSummary[] {
   }
 }
 
-function summarize(file: Pick<FileContents, "get">, members: readonly Uint8Array[]): DatabaseSummary {
+/** Returns the paths of a node's database and of etcd's, as far as they exist. */
+export function listDatabases(folder: string): readonly string[] {
+  const generation = existsSync(folder) ? findNewestGeneration(folder) : 0;
+  const paths = generation > 0 ? [getGenerationPath(folder, generation)] : [];
+  if (hasBboltData(join(folder, "db"))) paths.push(join(folder, "db"));
+  return paths;
+}
+
+export function summarizeDatabase(file: DatabaseFile): DatabaseSummary {
   return {
     consistentIndex: readFileConsistentIndex(file),
-    members: members.flatMap((value) => decodeContext(value)?.member ?? []),
+    members: file.values("members").flatMap((value) => decodeContext(value)?.member ?? []),
   };
 }

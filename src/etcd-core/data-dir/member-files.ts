@@ -4,10 +4,6 @@ import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EMPTY_LOG, type LogPosition } from "#etcd-api/peers/log-position.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
-import { decodeContext } from "#etcd-api/peers/member-json.ts";
-import { hasBboltData } from "#etcd-core/bbolt/reader.ts";
-import { readFileConsistentIndex } from "#etcd-core/storage/consistent-index.ts";
-import { findNewestGeneration, getGenerationPath } from "#etcd-core/storage/generations.ts";
 import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
@@ -16,6 +12,7 @@ import { readDatabaseFile } from "../storage/database-file.ts";
 import { StoredLog } from "../wal/stored-log.ts";
 import { type DataLocation, type DataPaths, getDataPaths } from "./data-paths.ts";
 import { withDiskErrors } from "./disk-errors.ts";
+import { listDatabases, summarizeDatabase } from "./has-member-data.ts";
 
 export interface MemberFiles {
   /**
@@ -62,10 +59,9 @@ export function openMemberFiles({ wal, snapshots }: DataPaths): MemberFiles {
 
 /** After an interrupted migration, the folder has both etcd's database and a node's. The newer one counts. */
 function findOwnDatabase(folder: string): DatabaseHead | undefined {
-  const generation = existsSync(folder) ? findNewestGeneration(folder) : 0;
-  const paths = generation > 0 ? [getGenerationPath(folder, generation)] : [];
-  if (hasBboltData(join(folder, "db"))) paths.push(join(folder, "db"));
-  return paths.map(readHead).toSorted((a, b) => b.index - a.index)[0];
+  return listDatabases(folder)
+    .map(readHead)
+    .toSorted((a, b) => b.index - a.index)[0];
 }
 
 function chooseDatabase(
@@ -89,11 +85,8 @@ function chooseDatabase(
 }
 
 function readHead(path: string): DatabaseHead {
-  return readDatabaseFile(path, (file) => ({
-    path,
-    index: readFileConsistentIndex(file),
-    members: file.values("members").flatMap((value) => decodeContext(value)?.member ?? []),
-  }));
+  const { consistentIndex: index, members } = readDatabaseFile(path, summarizeDatabase);
+  return { path, index, members };
 }
 
 interface DataStats {

@@ -5,12 +5,13 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RegistrationMark } from "#discovery-api/client/registration/token-protocol.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { readOrEmpty } from "#lib/files/read-or-empty.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 
 const FILE = "discovery-registration";
@@ -18,7 +19,7 @@ const FILE = "discovery-registration";
 /** Gives access to the marker for an open token. Its `put` throws EnvironmentError data_dir. */
 export function openRegistrationMark(dataDir: string, tokenUrl: string, memberId: bigint): RegistrationMark {
   const text = `${formatId(memberId)} ${tokenUrl}\n`;
-  return { exists: () => read(dataDir) === text, put: () => write(dataDir, text) };
+  return { exists: () => readOrEmpty(join(dataDir, FILE)) === text, put: () => write(dataDir, text) };
 }
 
 /**
@@ -31,7 +32,7 @@ export function openNonceMark(
 ): { read(): string | undefined; create(): string; remove(): void } {
   const head = `${token}\n`;
   return {
-    read: () => new RegExp(`^${head}([0-9a-f]{32})\n$`).exec(read(dataDir))?.[1],
+    read: () => new RegExp(`^${head}([0-9a-f]{32})\n$`).exec(readOrEmpty(join(dataDir, FILE)))?.[1],
     create() {
       const nonce = randomBytes(16).toString("hex");
       write(dataDir, `${head}${nonce}\n`);
@@ -39,14 +40,6 @@ export function openNonceMark(
     },
     remove: () => removeRegistrationMark(dataDir),
   };
-}
-
-function read(dataDir: string): string {
-  try {
-    return readFileSync(join(dataDir, FILE), "utf8");
-  } catch {
-    return "";
-  }
 }
 
 function write(dataDir: string, text: string): void {

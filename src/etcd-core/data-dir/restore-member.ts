@@ -24,7 +24,7 @@ import type { Wal } from "../wal/interfaces.ts";
 import { createWal } from "../wal/wal.ts";
 import { makeDataFolder } from "./data-paths.ts";
 
-interface NewMember {
+interface NewMember extends Omit<RestoreOptions, "index" | "term" | "members" | "confState" | "bumpTo"> {
   /** A bbolt file. */
   readonly path: string;
   readonly founded: FoundedCluster;
@@ -33,11 +33,6 @@ interface NewMember {
   readonly walDir: string;
   /** Maps the snapshot's revision to the new cluster's first revision. All earlier revisions count as compacted. */
   readonly bumpTo: ((latest: number) => number) | undefined;
-  readonly clearsAlarms?: boolean;
-  readonly clearsVersions?: boolean;
-  readonly leaseTtlSeconds?: number;
-  readonly buckets?: RestoreOptions["buckets"];
-  readonly omitsRevision?: RestoreOptions["omitsRevision"];
 }
 
 /**
@@ -51,11 +46,7 @@ export async function restoreMember({
   dataDir,
   walDir,
   bumpTo: bump,
-  clearsAlarms = false,
-  clearsVersions = false,
-  leaseTtlSeconds,
-  buckets,
-  omitsRevision,
+  ...changes
 }: NewMember): Promise<number> {
   const snapshots = join(dataDir, "member/snap");
   for (const folder of [snapshots, dirname(walDir)]) makeDataFolder(folder);
@@ -78,18 +69,7 @@ export async function restoreMember({
       key: Buffer.from(formatId(member.id)),
       value: encodeMemberContext(member),
     }));
-    const restoring: RestoreOptions = {
-      index,
-      term,
-      members,
-      confState: renderConfStateJson(confState),
-      bumpTo,
-      clearsAlarms,
-      clearsVersions,
-      leaseTtlSeconds,
-      buckets,
-      omitsRevision,
-    };
+    const restoring = { ...changes, index, term, members, confState: renderConfStateJson(confState), bumpTo };
     const { chunks } = layOutFile(buildRestoredBuckets(reader, restoring));
     await writeFileDurably(join(snapshots, "db"), 0o600, chunks());
   } finally {

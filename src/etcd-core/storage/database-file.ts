@@ -23,14 +23,19 @@ export function isSqlite(path: string): boolean {
  */
 export function readDatabaseFile<T>(path: string, read: (file: DatabaseFile) => T): T {
   try {
-    if (isSqlite(path)) return readSqlite(path, (file) => read(wrapSqlite(file)));
-    return readBbolt(path, (file) => read(wrapBbolt(file)));
+    return withDatabaseFile(path, read);
   } catch (cause) {
     if (cause instanceof EnvironmentError || getErrorCode(cause) === "") throw cause;
     const isDamage = cause instanceof RefusedError || getErrorCode(cause).startsWith("SQLITE_CORRUPT");
     const problem = `cannot use the database ${path}: ${toProblem(cause).problem}`;
     throw new EnvironmentError(isDamage ? "backend_damaged" : "data_dir", problem, { cause });
   }
+}
+
+/** Like `readDatabaseFile`, but it leaves the errors as they are. */
+export function withDatabaseFile<T>(path: string, read: (file: DatabaseFile) => T): T {
+  if (isSqlite(path)) return readSqlite(path, (file) => read(wrapSqlite(file)));
+  return readBbolt(path, (file) => read(wrapBbolt(file)));
 }
 
 function wrapSqlite(file: FileContents): DatabaseFile {

@@ -58,18 +58,14 @@ export async function exportSnapshot(folder: string, path: string): Promise<Expo
       advice: "choose another file or move it away",
     });
   }
-  return exportTo(folder, path, withHash);
+  return exportDatabase(folder, path, withHash);
 }
 
-/** Writes the database without a hash. @throws RefusedError no_database, newer_database; EnvironmentError. */
-export function exportDatabase(folder: string, path: string): Promise<ExportResult> {
-  return exportTo(folder, path, (chunks) => chunks);
-}
-
-async function exportTo(
+/** Writes the database, by default without a hash. @throws RefusedError no_database, newer_database; EnvironmentError. */
+export async function exportDatabase(
   folder: string,
   path: string,
-  transform: (chunks: Iterable<Uint8Array>) => Iterable<Uint8Array>,
+  transform: (chunks: Iterable<Uint8Array>) => Iterable<Uint8Array> = (chunks) => chunks,
 ): Promise<ExportResult> {
   const generation = findNewestGeneration(folder);
   if (generation === 0) {

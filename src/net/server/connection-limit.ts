@@ -2,8 +2,8 @@
  * A process's connection limit: the limit on open files, minus a reserve for the WAL, snapshots and peers. Source:
  * etcd `server/embed/etcd.go` `reservedInternalFDNum`.
  */
-import { readFileSync } from "node:fs";
 import type { Logger } from "pino";
+import { readOrEmpty } from "#lib/files/read-or-empty.ts";
 
 const RESERVED = 150;
 /** Peers or DNS clients get `RESERVED_FOR_SIDE` files from the reserve, plus `SIDE_SHARE` of the connection limit. */
@@ -18,7 +18,7 @@ const ADVISED_MIN = 500;
  * Returns the most connections that this process may have open.
  * @param limits The content of Linux's `/proc/self/limits`.
  */
-export function getConnectionLimit(limits = readLimits()): number {
+export function getConnectionLimit(limits = readOrEmpty("/proc/self/limits")): number {
   const [, soft] = /^Max open files\s+(\d+)/m.exec(limits) ?? [];
   return soft === undefined ? FALLBACK : Math.max(1, Number(soft) - RESERVED);
 }
@@ -40,12 +40,4 @@ export function warnIfConnectionLimitLow(logger: Logger): void {
     { "max-connections": limit, "reserved-files": RESERVED },
     "the limit on open files allows few connections; raise it with `ulimit -n 65536` or LimitNOFILE= in the systemd unit",
   );
-}
-
-function readLimits(): string {
-  try {
-    return readFileSync("/proc/self/limits", "utf8");
-  } catch {
-    return "";
-  }
 }

@@ -16,6 +16,7 @@ import {
   type TokenProtocol,
 } from "#discovery-api/client/registration/token-protocol.ts";
 import { adviseOnWrongFounder } from "#discovery-api/messages/boot-advice.ts";
+import type { TokenPeers } from "#etcd-api/peers/choose-cluster.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { explainUnstartedFounder } from "#etcd-api/peers/unstarted-founder.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
@@ -32,7 +33,7 @@ import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls, parseStaticCluster } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
-import { type ClusterSource, type FirstPeers, toFirstPeers } from "./cluster-source.ts";
+import { type ClusterSource, toFirstPeers } from "./cluster-source.ts";
 import { joinExisting } from "./join-existing.ts";
 import { findSrvMembers } from "./srv-members.ts";
 
@@ -47,14 +48,18 @@ export type Bootstrap =
       readonly members: readonly Member[];
     }
   /** The token's cluster is full, so the node becomes a proxy (`--discovery-fallback`). */
-  | ({ readonly type: "proxy" } & FirstPeers);
+  | ({ readonly type: "proxy" } & TokenPeers);
 
-export interface BootstrapTools {
+interface LookupTools {
   readonly names: NameResolver;
-  readonly client: ClusterClient;
   readonly logger: Logger;
   /** Cancels the bootstrap, which otherwise has no time limit. */
   readonly signal: AbortSignal;
+}
+
+/** A proxy needs no peer client, because it queries members over its own connections. */
+export interface BootstrapTools extends LookupTools {
+  readonly client: ClusterClient;
 }
 
 /**
@@ -119,7 +124,7 @@ export function getRegistrationMark(config: NodeConfig): RegistrationMark {
 }
 
 /** Finds the peers for a proxy's first start. It throws the same errors as `bootstrap`. */
-export async function findProxyPeers(config: NodeConfig, tools: BootstrapTools): Promise<FirstPeers> {
+export async function findProxyPeers(config: NodeConfig, tools: LookupTools): Promise<TokenPeers> {
   const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   if (getDiscoveryToken(config) === "")
     return toFirstPeers(await resolveInitialCluster(config, "proxy", addresses, tools));
@@ -145,7 +150,7 @@ export async function loadTokenLookup(
 }
 
 /** Waits until an open token is complete, and registers the proxy with it. */
-async function findFounders(config: NodeConfig, tools: BootstrapTools): Promise<FirstPeers> {
+async function findFounders(config: NodeConfig, tools: LookupTools): Promise<TokenPeers> {
   const { registerProxy } = await import("./register-proxy.ts");
   const context = { ...tools, mark: getRegistrationMark(config) };
   // `--proxy` is not allowed with a v3 token, so such a proxy has found the token full before, and need not wait.
@@ -185,7 +190,7 @@ function resolveInitialCluster(
   config: NodeConfig,
   role: "member" | "proxy",
   addresses: RetryingResolver,
-  { names, logger }: BootstrapTools,
+  { names, logger }: LookupTools,
 ): Promise<InitialCluster> | InitialCluster {
   if (config.discoverySrv === "")
     return parseStaticCluster(config.initialCluster, config.initialClusterToken);

@@ -8,15 +8,12 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { findSrvMembers } from "./srv-members.ts";
 
-/** The peers that a proxy finds in its token, its list or the SRV records at its first start. */
-export type FirstPeers = TokenPeers;
-
 export interface ClusterSource {
   /**
    * Finds the peer URLs for the first start. It is not called if there is a cluster file, because the discovery token
    * may have expired since.
    */
-  readonly findPeers: () => Promise<FirstPeers>;
+  readonly findPeers: () => Promise<TokenPeers>;
   /** Identifies the token that `quorate join` was given. A cluster file with another origin is ignored. */
   readonly origin?: string | undefined;
   /** Returns the peer URLs that the SRV records list now. */
@@ -32,7 +29,7 @@ export interface ClusterSource {
     | undefined;
 }
 
-export function toFirstPeers({ members, token }: Omit<InitialCluster, "text">): FirstPeers {
+export function toFirstPeers({ members, token }: Omit<InitialCluster, "text">): TokenPeers {
   const urlLists = [...members.values()];
   return {
     peerUrls: urlLists.flat().toSorted(),

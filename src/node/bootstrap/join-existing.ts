@@ -5,6 +5,7 @@
 
 import type { Logger } from "pino";
 import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
+import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#etcd-api/proto/etcd-version.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
@@ -19,10 +20,8 @@ import { tryEachUrl } from "./try-each-url.ts";
 /** Source: etcd `cluster_util.go` (GetClusterFromRemotePeers). */
 const REQUEST_TIMEOUT_MS = 10_000;
 
-export interface ExistingCluster {
-  readonly clusterId: bigint;
+export interface ExistingCluster extends Cluster {
   readonly memberId: bigint;
-  readonly members: readonly Member[];
 }
 
 export interface ExistingTools {
@@ -58,9 +57,7 @@ export async function joinExisting(
   return { clusterId: remote.clusterId, memberId: self.id, members: remote.members };
 }
 
-type Remote = Awaited<ReturnType<ClusterClient["fetchMembers"]>>;
-
-async function fetchMembers(urls: readonly string[], { client, logger }: ExistingTools): Promise<Remote> {
+async function fetchMembers(urls: readonly string[], { client, logger }: ExistingTools): Promise<Cluster> {
   const remote = await tryEachUrl(
     urls,
     (url) => client.fetchMembers(url, REQUEST_TIMEOUT_MS),

@@ -7,6 +7,7 @@ import { getErrorMessage } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
+import { formatGoList } from "#net/pki/certificate-names.ts";
 
 /**
  * Compares two lists of URLs in any order.
@@ -18,7 +19,7 @@ export async function findUrlDifference(
   others: readonly string[],
   resolver: AddressResolver,
 ): Promise<string | undefined> {
-  if (some.length !== others.length) return `len(${formatUrlList(some)}) != len(${formatUrlList(others)})`;
+  if (some.length !== others.length) return `len(${formatGoList(some)}) != len(${formatGoList(others)})`;
   if (findFirstDifference(some, others) === undefined) return undefined;
   const resolve = async (urls: readonly string[]): Promise<readonly string[]> => {
     const found: string[] = [];
@@ -58,8 +59,4 @@ async function resolveUrl(text: string, resolver: AddressResolver): Promise<stri
     const why = getErrorMessage(error);
     throw new Error(`failed to resolve ${JSON.stringify(text)} (${why})`, { cause: error });
   }
-}
-
-function formatUrlList(urls: readonly string[]): string {
-  return `[${urls.map((url) => JSON.stringify(url)).join(" ")}]`;
 }

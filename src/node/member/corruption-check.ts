@@ -9,6 +9,7 @@ import { formatId } from "#etcd-api/proto/member-id.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
+import { tryEachUrl } from "../bootstrap/try-each-url.ts";
 import type { KeyspaceHash } from "../peer/interfaces.ts";
 import type { CompactionHash, KeyspaceHashes } from "./maintenance/keyspace-hashes.ts";
 
@@ -217,23 +218,18 @@ export class CorruptionCheck {
     );
   }
 
-  async #fetchFromPeer(peerUrls: readonly string[], revision: number): Promise<KeyspaceHash | undefined> {
-    for (const url of peerUrls) {
-      try {
-        return await this.#options.fetchHash(url, revision);
-      } catch (error) {
-        this.#log.warn(
-          {
-            "local-member-id": formatId(this.#options.memberId),
-            "requested-revision": revision,
-            "remote-peer-endpoint": url,
-            error: describeNetworkFailure(error),
-          },
-          "failed hash kv request",
-        );
-      }
-    }
-    return undefined;
+  #fetchFromPeer(peerUrls: readonly string[], revision: number): Promise<KeyspaceHash | undefined> {
+    const warn = (url: string, error: unknown): void =>
+      this.#log.warn(
+        {
+          "local-member-id": formatId(this.#options.memberId),
+          "requested-revision": revision,
+          "remote-peer-endpoint": url,
+          error: describeNetworkFailure(error),
+        },
+        "failed hash kv request",
+      );
+    return tryEachUrl(peerUrls, (url) => this.#options.fetchHash(url, revision), warn);
   }
 }
 

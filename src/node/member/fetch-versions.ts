@@ -6,6 +6,7 @@ import { getVersion } from "#etcd-api/peers/peer-requests.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { MemberRequestOptions } from "#net/client/http-client.ts";
+import { tryEachUrl } from "../bootstrap/try-each-url.ts";
 import { VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 
 /** A member that responds on none of its URLs maps to undefined. Never rejects. */
@@ -20,17 +21,14 @@ export function createVersionFetcher(connection: Connection, logger: Logger): Fe
   };
 }
 
-async function fetchVersion(
+function fetchVersion(
   { id, peerUrls }: Member,
   connection: Connection,
   logger: Logger,
 ): Promise<string | undefined> {
-  for (const url of peerUrls) {
-    try {
-      return (await getVersion(url, { ...connection, timeoutMs: VERSION_TIMEOUT_MS })).server;
-    } catch (error) {
-      logger.warn({ "remote-member-id": formatId(id), url, error }, MSG.versionUnknown);
-    }
-  }
-  return undefined;
+  return tryEachUrl(
+    peerUrls,
+    async (url) => (await getVersion(url, { ...connection, timeoutMs: VERSION_TIMEOUT_MS })).server,
+    (url, error) => logger.warn({ "remote-member-id": formatId(id), url, error }, MSG.versionUnknown),
+  );
 }

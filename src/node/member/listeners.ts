@@ -18,7 +18,7 @@ import type { HttpRejection, HttpRejectionReason } from "#net/server/http-reject
 import type { ListenAddress } from "#net/server/listen.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "#net/server/listener.ts";
 import { OpenConnections } from "#net/server/open-connections.ts";
-import { rejectOtherSites, type SitesConfig } from "../api/http/reject-other-sites.ts";
+import { rejectOtherSites } from "../api/http/reject-other-sites.ts";
 import { resolveListenUrls } from "./listen-names.ts";
 
 /** Go's default of 1 MiB, plus the 4 KiB that its server adds. */
@@ -54,9 +54,6 @@ export interface Serving {
   readonly buildRejection?: (reason: HttpRejectionReason) => HttpRejection;
 }
 
-type ListenersConfig = SitesConfig &
-  Pick<NodeConfig, "socketReusePort" | "raftReadTimeoutMs" | "raftWriteTimeoutMs">;
-
 /** The protocols to serve at one address. */
 export interface ListenerPlan {
   readonly address: ListenAddress;
@@ -73,7 +70,7 @@ export interface ListenerPlan {
  * a host name without an address on this machine.
  */
 export async function planClientListeners(
-  config: Pick<ListenersConfig, "listenClientUrls" | "listenClientHttpUrls">,
+  config: Pick<NodeConfig, "listenClientUrls" | "listenClientHttpUrls">,
   hasCertificate: boolean,
   logger: Logger,
 ): Promise<ListenerPlan[]> {
@@ -119,7 +116,7 @@ const getListenFlag = (httpOnly: boolean): string =>
  * @throws UsageError from `planClientListeners`, or EnvironmentError if it cannot listen on an address.
  */
 export async function openClientListeners(
-  config: ListenersConfig,
+  config: NodeConfig,
   tls: TlsSide,
   serving: Serving,
   logger: Logger,
@@ -147,7 +144,7 @@ export async function openClientListeners(
  * @throws UsageError for an https URL without a certificate, or EnvironmentError if it cannot listen on an address.
  */
 export async function openPeerListeners(
-  config: ListenersConfig,
+  config: NodeConfig,
   tls: TlsSide,
   serving: Serving,
   logger: Logger,
@@ -176,7 +173,7 @@ export async function openPeerListeners(
  * @throws UsageError for an https URL without a certificate, or EnvironmentError if it cannot listen on an address.
  */
 export async function openMetricsListeners(
-  config: ListenersConfig,
+  config: NodeConfig,
   tls: TlsSide,
   serving: Pick<Serving, "onRequest" | "budget">,
   logger: Logger,
@@ -211,7 +208,7 @@ const CONNECTIONS = { client: new OpenConnections(), peer: new OpenConnections()
 /** The options that all listeners of one kind share. */
 function buildCommonOptions(
   side: "client" | "peer",
-  config: ListenersConfig,
+  config: NodeConfig,
   logger: Logger,
   limits?: Partial<ListenerLimits>,
 ) {

@@ -14,20 +14,6 @@ import { ensureSelfSigned } from "#net/pki/self-signed.ts";
 import { openServerTls } from "#net/pki/server-tls.ts";
 import type { TlsSide } from "#net/pki/tls.ts";
 
-type SideConfig = Pick<
-  NodeConfig,
-  | "dataDir"
-  | "clientTls"
-  | "peerTls"
-  | "listenPeerUrls"
-  | "listenClientUrls"
-  | "listenClientHttpUrls"
-  | "selfSignedCertValidityYears"
-  | "cipherSuites"
-  | "tlsMinVersion"
-  | "tlsMaxVersion"
->;
-
 /** `--auto-tls` resets all other TLS flags, as in etcd. */
 const UNTRUSTED: Omit<TlsFlags, "certFile" | "keyFile" | "autoTls"> = {
   clientCertFile: "",
@@ -50,7 +36,7 @@ export interface SideOptions {
 /** @throws UsageError for conflicting flags, EnvironmentError for unusable files. */
 export async function openTlsSide(
   which: "client" | "peer",
-  config: SideConfig,
+  config: NodeConfig,
   logger: Logger,
   options: SideOptions = {},
 ): Promise<TlsSide> {
@@ -78,7 +64,7 @@ export async function openTlsSide(
     which,
   );
   const allowed = { commonNames: flags.allowedCommonNames, hostnames: flags.allowedHostnames };
-  const trustedCaFile = toOptionalPath(flags.trustedCaFile);
+  const trustedCaFile = flags.trustedCaFile || undefined;
   const server =
     pair === undefined
       ? undefined
@@ -87,7 +73,7 @@ export async function openTlsSide(
             files: pair,
             trustedCaFile,
             clientCertAuth: flags.clientCertAuth,
-            crlFile: toOptionalPath(flags.crlFile),
+            crlFile: flags.crlFile || undefined,
             allowed,
             checkRemoteHost: which === "peer" && !flags.skipClientSanVerification,
             protocol,
@@ -116,7 +102,7 @@ async function buildAutoTlsFlags(
   which: "client" | "peer",
   given: TlsFlags,
   folder: string,
-  config: SideConfig,
+  config: NodeConfig,
   logger: Logger,
 ): Promise<TlsFlags> {
   if (given.clientCertAuth || given.trustedCaFile !== "" || given.crlFile !== "") {
@@ -146,8 +132,4 @@ function toKeyPairFiles(
     );
   }
   return { certFile, keyFile };
-}
-
-function toOptionalPath(path: string): string | undefined {
-  return path === "" ? undefined : path;
 }

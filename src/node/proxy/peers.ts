@@ -8,6 +8,7 @@ import {
   listPeerUrls,
   type PeerAnswer,
   type Survey,
+  type TokenPeers,
 } from "#etcd-api/peers/choose-cluster.ts";
 import { getMembers } from "#etcd-api/peers/peer-requests.ts";
 import { formatProblem, toProblem } from "#lib/errors.ts";
@@ -16,7 +17,7 @@ import { joinHostPort } from "#lib/host-port.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { lastingResolver } from "#lib/resolver.ts";
 import { type MemberRequestOptions, PeerUnreachableError } from "#net/client/http-client.ts";
-import type { ClusterSource, FirstPeers } from "../bootstrap/cluster-source.ts";
+import type { ClusterSource } from "../bootstrap/cluster-source.ts";
 import type { KnownCluster } from "./cluster-file.ts";
 import { adviseOnPeerTls } from "./member-tls.ts";
 
@@ -88,7 +89,7 @@ export class Peers {
    * Returns what a proxy without a cluster knows after it has read its token. If it has had a cluster, it only takes
    * addresses at which that cluster answers, because an open token is not signed.
    */
-  async applyToken(known: KnownCluster, found: FirstPeers): Promise<KnownCluster> {
+  async applyToken(known: KnownCluster, found: TokenPeers): Promise<KnownCluster> {
     if (known.isFirstStart) return { ...known, ...found };
     if (known.clusterId === undefined || known.clusterId !== found.foundersId) return known;
     const moved = { ...known, peerUrls: found.peerUrls };

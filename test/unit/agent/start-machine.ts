@@ -19,7 +19,7 @@ import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import { must } from "#lib/assert.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { NodeLog } from "#node/node-log.ts";
+import { createNodeLogger } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -44,7 +44,7 @@ export async function startMachine(name: string, peerUrl: string, ...more: reado
   const config = buildNodeConfig(...flags, ...more, "--unsafe-no-fsync", "--log-level=fatal");
   const running = new AbortController();
   const signal: AbortSignal = running.signal;
-  const node = await startMember(config, new NodeLog(config), signal);
+  const node = await startMember(config, createNodeLogger(config), signal);
   const discovery = formatJoinUrl("http://service", KEY);
   const etcd = new EtcdCommand({ argv: ["etcd", ...flags], environment: {} }, { discovery });
   const command = readJoinCommand(parseFlags(JOIN_FLAGS, [], {}), etcd, {});

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
-import { NodeLog } from "#node/node-log.ts";
+import { createNodeLogger } from "#node/node-log.ts";
 import { devFull } from "#test/support/host/features.ts";
 import { requireFound } from "#test/support/lab/binaries.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
@@ -26,19 +26,19 @@ test("each log line is written to every output", () => {
   const file = join(mkdtempSync(join(tmpdir(), "log-")), "node.log");
   const stdout = capture("stdout");
   const stderr = capture("stderr");
-  const log = new NodeLog({
+  const log = createNodeLogger({
     logLevel: "info",
     logOutputs: ["stdout", "stderr", file],
   });
-  log.logger.info("to all");
-  log.logger.debug("to none");
+  log.info("to all");
+  log.debug("to none");
   expect([messages(stdout), messages(stderr)]).toEqual([["to all"], ["to all"]]);
   expect(messages(readFileSync(file, "utf8").trim().split("\n"))).toEqual(["to all"]);
 });
 
 test("after logrotate's copytruncate, the next line is at the start of the file", () => {
   const file = join(mkdtempSync(join(tmpdir(), "log-")), "node.log");
-  const { logger } = new NodeLog({ logLevel: "info", logOutputs: [file] });
+  const logger = createNodeLogger({ logLevel: "info", logOutputs: [file] });
   logger.info("before");
   truncateSync(file);
   logger.info("after");
@@ -47,24 +47,26 @@ test("after logrotate's copytruncate, the next line is at the start of the file"
 
 test("the output systemd/journal writes to standard error", () => {
   const stderr = capture("stderr");
-  new NodeLog({ logLevel: "info", logOutputs: ["systemd/journal"] }).logger.warn("x");
+  createNodeLogger({ logLevel: "info", logOutputs: ["systemd/journal"] }).warn("x");
   expect(messages(stderr)).toEqual(["x"]);
 });
 
 test("a change of the log level applies to the following lines", () => {
   const stderr = capture("stderr");
-  const log = new NodeLog({ logLevel: "error", logOutputs: ["stderr"] });
-  log.logger.info("1");
-  log.logger.level = "debug";
-  log.logger.debug("2");
-  log.logger.level = "fatal";
-  log.logger.error("3");
+  const log = createNodeLogger({ logLevel: "error", logOutputs: ["stderr"] });
+  log.info("1");
+  log.level = "debug";
+  log.debug("2");
+  log.level = "fatal";
+  log.error("3");
   expect(messages(stderr)).toEqual(["2"]);
 });
 
 test("the error for a log file that cannot be opened names the file and the flag", () => {
-  expect(() => new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] })).toThrow(EnvironmentError);
-  expect(() => new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] })).toThrow(
+  expect(() => createNodeLogger({ logLevel: "info", logOutputs: ["/nowhere/x.log"] })).toThrow(
+    EnvironmentError,
+  );
+  expect(() => createNodeLogger({ logLevel: "info", logOutputs: ["/nowhere/x.log"] })).toThrow(
     /cannot write the log to \/nowhere\/x\.log: .*--log-outputs/,
   );
 });
@@ -72,14 +74,14 @@ test("the error for a log file that cannot be opened names the file and the flag
 test("on a full disk, the log line goes to standard error and the process continues", (context) => {
   requireFound(context, devFull);
   const stderr = capture("stderr");
-  const log = new NodeLog({ logLevel: "info", logOutputs: ["/dev/full"] });
-  log.logger.info("kept");
+  const log = createNodeLogger({ logLevel: "info", logOutputs: ["/dev/full"] });
+  log.info("kept");
   expect(stderr.join("")).toContain("ENOSPC");
   expect(stderr.join("")).toContain('"msg":"kept"');
 });
 
 test("--enable-log-rotation creates the directory and a private file, as in etcd", () => {
   const file = join(mkdtempSync(join(tmpdir(), "log-")), "new", "node.log");
-  new NodeLog(buildNodeConfig("--enable-log-rotation", `--log-outputs=${file}`)).logger.info("x");
+  createNodeLogger(buildNodeConfig("--enable-log-rotation", `--log-outputs=${file}`)).info("x");
   expect(statSync(file).mode & 0o777).toBe(0o600);
 });

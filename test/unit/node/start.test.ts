@@ -11,7 +11,6 @@ import { revoke } from "#net/pki/authority.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { readCertificates } from "#net/pki/key-pair.ts";
 import type { TlsFiles } from "#net/pki/tls.ts";
-import type { NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -38,7 +37,7 @@ async function start(flags: readonly string[], urls: { client?: string; peer?: s
     `--initial-advertise-peer-urls=${peerUrl}`,
     ...flags,
   );
-  const log: NodeLog = { logger: createLogger("info", () => {}) };
+  const log = createLogger("info", () => {});
   const member = await startMember(config, log, new AbortController().signal);
   if ("peerUrls" in member) throw new Error("the node has become a proxy");
   onTestFinished(() => member.stop());
@@ -111,7 +110,7 @@ test("a member applies the flags of its HTTP endpoints", async () => {
   expect((await send(metricsUrl, "/metrics")).body).toContain("grpc_server_handling_seconds");
   expect((await send(metricsUrl, "/ui/keys")).status).toBe(404);
   await send(url, "/config/local/log", { method: "PUT", body: '{"Level":"DEBUG"}' });
-  expect(log.logger.level).toBe("debug");
+  expect(log.level).toBe("debug");
 });
 
 test("every port rejects other websites, but serves programs by any name", async () => {

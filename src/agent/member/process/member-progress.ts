@@ -1,8 +1,9 @@
 /** Tells a member that is on its way to serving from one that is stuck. */
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberStatus } from "#agent/rules/machine-status.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { readOrEmpty } from "#lib/files/read-or-empty.ts";
 import type { MemberSettings } from "../settings/agent-settings.ts";
 
 /** A member counts as advancing for this long after its start, and after each sign of progress. */
@@ -77,21 +78,13 @@ export function measureWork(pids: readonly (number | undefined)[]): ProcessWork 
   let cpuMs = 0;
   let diskBytes = 0;
   for (const pid of pids) {
-    const stat = readProcFile(pid, "stat");
+    const stat = readOrEmpty(`/proc/${pid}/stat`);
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     for (const ticks of fields.slice(CPU_FIELD, CPU_FIELD + 2)) cpuMs += Number(ticks) * CPU_TICK_MS;
-    for (const [, bytes] of readProcFile(pid, "io").matchAll(/^(?:read|write)_bytes: (\d+)/gm))
+    for (const [, bytes] of readOrEmpty(`/proc/${pid}/io`).matchAll(/^(?:read|write)_bytes: (\d+)/gm))
       diskBytes += Number(bytes);
   }
   return { cpuMs, diskBytes };
-}
-
-function readProcFile(pid: number | undefined, name: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/${name}`, "utf8");
-  } catch {
-    return "";
-  }
 }
 
 /**

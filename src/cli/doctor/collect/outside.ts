@@ -13,7 +13,7 @@ import type { HttpResponse } from "#net/client/http-client.ts";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
 import { NEEDS_HTTPS, type OutsideFacts } from "../assess/outside.ts";
 import { resolveHost } from "../dns-query.ts";
-import { getListAt, getTextAt, getTextsAt } from "../files/yaml-values.ts";
+import { getListAt, getTextAt } from "../files/yaml-values.ts";
 
 /** The most zones, name servers or addresses that are taken from a list in a response. */
 const LIST_MAX = 8;
@@ -77,7 +77,8 @@ export function parseAbout(body: string): About | undefined {
     name: getTextAt(zone, "name"),
     name_servers: listValidNames(zone, "name_servers").map((server) => ({
       name: getTextAt(server, "name"),
-      addresses: getTextsAt(server, "addresses")
+      addresses: getListAt(server, "addresses")
+        .filter((address) => typeof address === "string")
         .filter((address) => isIP(address) !== 0 && !address.includes("%"))
         .slice(0, LIST_MAX),
     })),

@@ -1,13 +1,14 @@
 /** Recognises the files that hold only settings: a join URL, `ETCD_` variables, or etcd's own YAML. */
 
 import { FILE_KEYS } from "#etcd-core/config/node-file.ts";
+import { isJsonObject } from "#lib/json-object.ts";
 import { unchecked } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
 import { type InspectedLaunch, LOCAL_SITE } from "./launch.ts";
 import { createPackagedFiles, PACKAGED_UNIT_NAME } from "./packaged-unit.ts";
 import { readUnitLaunch } from "./unit.ts";
 import { loadUnit, UNIT_FOLDERS } from "./unit-file.ts";
-import { getMappingEntries, readDocuments } from "./yaml-values.ts";
+import { readDocuments } from "./yaml-values.ts";
 
 /** Matches a text whose first line, after comments and headings, assigns a variable. */
 const isEnvironmentFile = (text: string): boolean =>
@@ -42,9 +43,9 @@ export function readSettingsLaunch(path: string, text: string): InspectedLaunch 
     return { ...launch, environment, findings: [...findings, ...flags] };
   }
   const known = new Set([...FILE_KEYS].flatMap(([flag, key]) => [flag, key.split(":")[0]]));
-  const keys = getMappingEntries(readDocuments(text)[0]).map(([key]) =>
-    key.toLowerCase().replaceAll("_", "-"),
-  );
+  const [document] = readDocuments(text);
+  const written = isJsonObject(document) ? Object.keys(document) : [];
+  const keys = written.map((key) => key.toLowerCase().replaceAll("_", "-"));
   // Require at least half of the keys to be etcd's, because many other files have a key such as `name`.
   const isEtcdConfig = keys.length > 0 && keys.filter((key) => known.has(key)).length * 2 >= keys.length;
   return isEtcdConfig ? { ...launch, argv: ["--config-file", path] } : undefined;

@@ -1,6 +1,7 @@
 /** Access to YAML documents whose shape is not known. */
 import { loadYaml } from "#etcd-core/config/load-yaml.ts";
 import { getErrorMessage } from "#lib/errors.ts";
+import { isJsonObject } from "#lib/json-object.ts";
 import { notUnderstoodError } from "./launch.ts";
 
 /** Parses all documents that are not empty. @throws RefusedError for invalid YAML. */
@@ -18,27 +19,13 @@ export function readDocuments(text: string): readonly unknown[] {
   }
 }
 
-/** Returns the entries of a mapping, or no entries for any other value. */
-export function getMappingEntries(value: unknown): readonly (readonly [string, unknown])[] {
-  return typeof value === "object" && value !== null && !Array.isArray(value) ? Object.entries(value) : [];
+/** Returns the list under a key. A single value is treated as a list of one. */
+export function getListAt(value: unknown, key: string): readonly unknown[] {
+  return isJsonObject(value) ? [value[key] ?? []].flat() : [];
 }
 
-/** Returns the value at a path of keys, or undefined if it is absent or null. */
-function getValueAt(value: unknown, ...path: readonly string[]): unknown {
-  return path.reduce((inner, key) => new Map(getMappingEntries(inner)).get(key), value) ?? undefined;
-}
-
-/** Returns the list at a path of keys. A single value is treated as a list of one. */
-export function getListAt(value: unknown, ...path: readonly string[]): readonly unknown[] {
-  return [getValueAt(value, ...path) ?? []].flat();
-}
-
-/** Returns the value at a path of keys as text, or an empty string if it is absent. */
-export function getTextAt(value: unknown, ...path: readonly string[]): string {
-  const found = getValueAt(value, ...path) ?? "";
+/** Returns the value under a key as text, or an empty string if it is absent. */
+export function getTextAt(value: unknown, key: string): string {
+  const found = isJsonObject(value) ? (value[key] ?? "") : "";
   return typeof found === "string" ? found : JSON.stringify(found);
-}
-
-export function getTextsAt(value: unknown, ...path: readonly string[]): readonly string[] {
-  return getListAt(value, ...path).map((each) => getTextAt(each));
 }

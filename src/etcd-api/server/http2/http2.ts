@@ -34,7 +34,6 @@ export const Setting = {
 export const Http2ErrorCode = {
   noError: 0,
   protocolError: 1,
-  internalError: 2,
   flowControlError: 3,
   settingsTimeout: 4,
   streamClosed: 5,
@@ -42,10 +41,7 @@ export const Http2ErrorCode = {
   refusedStream: 7,
   cancel: 8,
   compressionError: 9,
-  connectError: 10,
   enhanceYourCalm: 11,
-  inadequateSecurity: 12,
-  http11Required: 13,
 } as const;
 export type Http2ErrorCode = (typeof Http2ErrorCode)[keyof typeof Http2ErrorCode];
 

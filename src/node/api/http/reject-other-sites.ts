@@ -1,5 +1,5 @@
 /** Puts the `BrowserPolicy` of a node's settings in front of a listener. */
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { RequestListener } from "node:http";
 import { hostname } from "node:os";
 import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
@@ -9,25 +9,11 @@ import { BrowserPolicy } from "./browser-policy.ts";
 import { isEncrypted } from "./request.ts";
 import { sendResponse } from "./send.ts";
 
-type RequestListener = (incoming: IncomingMessage, outgoing: ServerResponse) => void;
-
-export type SitesConfig = Pick<
-  NodeConfig,
-  | "cors"
-  | "hostWhitelist"
-  | "advertiseClientUrls"
-  | "advertisePeerUrls"
-  | "listenClientUrls"
-  | "listenClientHttpUrls"
-  | "listenPeerUrls"
-  | "listenMetricsUrls"
->;
-
 /** @param port As in etcd, `--cors` only applies to the client URLs. */
 export function rejectOtherSites(
   listener: RequestListener,
   port: "client" | "peer" | "metrics",
-  config: SitesConfig,
+  config: NodeConfig,
   logger: Logger,
 ): RequestListener {
   const cors = port === "client" ? config.cors : undefined;
@@ -51,7 +37,7 @@ export function rejectOtherSites(
 /** The reason quotes a header, which may have a megabyte. The log cuts off the rest. */
 const LOGGED_LENGTH_MAX = 500;
 
-function listOwnNames(config: SitesConfig): string[] {
+function listOwnNames(config: NodeConfig): string[] {
   const machine = hostname();
   const short = machine.replace(/\..*/, "");
   const urls = [

@@ -2,7 +2,7 @@
  * The HTTP entry point for a node's client and metrics listeners. Checks run in etcd's order: host, origin, OPTIONS,
  * path cleaning, routes. Source: etcd `server/embed/serve.go` accessController.
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import type { Registry } from "@prometheus-io/client";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import type { Logger } from "pino";
@@ -59,8 +59,6 @@ import { findJsonField, isObject, parseFirstJsonValue } from "./json-value.ts";
 import { KEYS_PREFIX, KeysHandler } from "./keys.ts";
 import { MembersHandler } from "./members.ts";
 import type { V2Node } from "./v2-node.ts";
-
-type RequestListener = (incoming: IncomingMessage, outgoing: ServerResponse) => void;
 
 export interface V2ApiOptions {
   readonly node: V2Node;

@@ -34,7 +34,7 @@ async function prepareNode(name: string) {
     );
     const ended = new AbortController();
     const logger = createLogger("warn", (line) => lines.push(line));
-    const starting = startMember(config, { logger }, ended.signal);
+    const starting = startMember(config, logger, ended.signal);
     const settled = starting.catch(() => undefined);
     onTestFinished(async () => {
       ended.abort();
