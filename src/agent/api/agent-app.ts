@@ -14,20 +14,18 @@ import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib
 import { parseJsonObject } from "#lib/json-object.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Schema } from "#lib/schema.ts";
-import type { AgentApi } from "../rules/agent-api.ts";
-import type { MachineStatus } from "../rules/machine-status.ts";
 import {
-  ATTEMPT,
+  type AgentApi,
   BACKUP_REQUEST,
   CALL_BACK_REQUEST,
-  GREETING,
   INSPECTION_QUERY,
-  PREFIX_ID,
-  PREFIX_ORDER,
-  PREVIEW_ORDER,
-  RECOVERY_ORDER,
   RESTART_ORDER,
-} from "../rules/schemas.ts";
+} from "../rules/agent-api.ts";
+import { GREETING } from "../rules/agent-state.ts";
+import { PREFIX_ID, PREFIX_ORDER, PREVIEW_ORDER } from "../rules/backups/restored-keys.ts";
+import type { MachineStatus } from "../rules/machine-status.ts";
+import { ATTEMPT } from "../rules/recovery/attempt.ts";
+import { RECOVERY_ORDER } from "../rules/recovery/recovery-request.ts";
 import { matchesBody, SIGNATURE_HEADER, Signer, TOKEN_HEADER } from "./signer.ts";
 
 interface Caller {

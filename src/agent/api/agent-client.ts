@@ -14,18 +14,17 @@ import { finishRequest, startRequest } from "#net/client/http-request.ts";
 import { isUnknownAuthority } from "#net/pki/tls-error.ts";
 import type { AgentNetwork } from "../machine.ts";
 import { STAYS_OPEN_MS } from "../member/peer-probe.ts";
-import { type AgentApi, NoAnswerError } from "../rules/agent-api.ts";
-import type { PeerProbeResult } from "../rules/machine-survey.ts";
 import {
+  type AgentApi,
   CALL_BACK_RESULT,
   ERROR_BODY,
-  GREETING,
-  KEY_SUMMARY,
-  LEASE_SUMMARY,
-  LISTED_BACKUP,
-  MACHINE_STATUS,
+  NoAnswerError,
   RESTART_RESULT,
-} from "../rules/schemas.ts";
+} from "../rules/agent-api.ts";
+import { GREETING } from "../rules/agent-state.ts";
+import { KEY_SUMMARY, LEASE_SUMMARY } from "../rules/backups/restored-keys.ts";
+import { LISTED_BACKUP, MACHINE_STATUS } from "../rules/machine-status.ts";
+import type { PeerProbeResult } from "../rules/machine-survey.ts";
 import {
   AgentConnection,
   type AgentRequest,

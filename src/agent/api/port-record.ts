@@ -6,31 +6,16 @@ import type { MemberCredentials } from "#etcd-api/client/member-credentials.ts";
 import { getAgentFolder } from "#etcd-core/data-dir/data-paths.ts";
 import { type Owner, readForeignFile } from "#lib/files/foreign-files.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import type { Schema } from "#lib/schema.ts";
+import type { InferReadonly } from "#lib/schema.ts";
 import { PORT } from "../rules/schemas.ts";
-import type { PeerFiles } from "./port-tls.ts";
 
-export interface PortRecord {
-  readonly token: string;
-  /** Set while the secret is being replaced. */
-  readonly previousToken?: string | undefined;
-  /** The port that the agent chose because the default was in use. */
-  readonly chosenPort?: number | undefined;
-  /** Undefined if the cluster has no peer CA. */
-  readonly peerFiles?: PeerFiles | undefined;
-  /**
-   * The files with which the agent calls the members' client URLs. Undefined if it derives those certificates from the
-   * secret.
-   */
-  readonly clientFiles?:
-    | Pick<MemberCredentials, "cacert" | "cert" | "key" | "insecureSkipTlsVerify">
-    | undefined;
-}
-
-const PORT_RECORD: Schema<PortRecord> = v.object({
+const PORT_RECORD = v.object({
   token: v.string(),
+  /** Set while the secret is being replaced. */
   previousToken: v.optional(v.string()),
+  /** The port that the agent chose because the default was in use. */
   chosenPort: v.optional(PORT),
+  /** Undefined if the cluster has no peer CA. */
   peerFiles: v.optional(
     v.object({
       certFile: v.string(),
@@ -39,10 +24,15 @@ const PORT_RECORD: Schema<PortRecord> = v.object({
       crlFile: v.optional(v.string()),
     }),
   ),
+  /**
+   * The files with which the agent calls the members' client URLs. Undefined if it derives those certificates from the
+   * secret.
+   */
   clientFiles: v.optional(
     v.object({ cacert: v.string(), cert: v.string(), key: v.string(), insecureSkipTlsVerify: v.boolean() }),
   ),
 });
+export type PortRecord = InferReadonly<typeof PORT_RECORD>;
 
 /** Makes the paths absolute, and leaves out the password. */
 export function toClientFiles({

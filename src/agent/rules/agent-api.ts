@@ -1,12 +1,16 @@
 /** The calls at an agent's port. The supervisor implements them, and the client sends them. Pure. */
+
+import * as v from "valibot";
 import { EnvironmentError } from "#lib/errors.ts";
+import type { InferReadonly } from "#lib/schema.ts";
 import type { Greeting } from "./agent-state.ts";
 import type { KeySummary, LeaseSummary, PrefixOrder, PreviewOrder } from "./backups/restored-keys.ts";
-import type { Contact } from "./contact.ts";
+import { CONTACT } from "./contact.ts";
 import type { ListedBackup, MachineStatus } from "./machine-status.ts";
 import type { ConnectionFailure } from "./machine-survey.ts";
 import type { Attempt } from "./recovery/attempt.ts";
-import type { BackupOrigin, RecoveryOrder, RestoreTarget } from "./recovery/recovery-request.ts";
+import { BACKUP_ORIGIN, RESTORE_TARGET, type RecoveryOrder } from "./recovery/recovery-request.ts";
+import { BACKUP_NAME, defineList, ERROR_CODE, ID, NAME, PROBLEM_FIELDS, PROSE } from "./schemas.ts";
 import type { JoinClock } from "./wait-log.ts";
 
 /** A client throws NoAnswerError, or the agent's own RefusedError or EnvironmentError. Every call is safe to repeat. */
@@ -40,56 +44,65 @@ export interface AgentApi {
   restart(order: RestartOrder): Promise<RestartResult>;
 }
 
-export interface RestartOrder {
+export const RESTART_ORDER = v.object({
   /** The run to end. An order for any other does nothing, so that repeated and concurrent orders restart a machine once. */
-  readonly run: string;
+  run: NAME,
   /** Whether to stop although the cluster could lose its quorum. */
-  readonly force: boolean;
-}
+  force: v.boolean(),
+});
+export type RestartOrder = InferReadonly<typeof RESTART_ORDER>;
 
-export interface RestartResult {
+export const RESTART_RESULT = v.object({
   /** Why the machine may not stop yet. Absent once that run is ending, or has ended. */
-  readonly waitingFor?: string | undefined;
-}
+  waitingFor: v.optional(PROSE),
+});
+export type RestartResult = InferReadonly<typeof RESTART_RESULT>;
 
-export interface BackupRequest {
+export const BACKUP_REQUEST = v.object({
   /**
    * The backups that other machines have already taken for the same command. If one of them is in this machine's
    * destination, it is returned instead of a new one.
    */
-  readonly taken: readonly string[];
-}
+  taken: defineList(BACKUP_NAME),
+});
+export type BackupRequest = InferReadonly<typeof BACKUP_REQUEST>;
 
-export interface CallBackRequest extends Contact, Pick<MachineStatus, "instance"> {
+export const CALL_BACK_REQUEST = v.object({
+  ...CONTACT.entries,
+  instance: ID,
   /**
    * Set if the caller is a running learner. A member of this cluster must then respond at the peer port, and the
    * agent's port is not called.
    */
-  readonly clusterId?: string | undefined;
-}
+  clusterId: v.optional(ID),
+});
+export type CallBackRequest = InferReadonly<typeof CALL_BACK_REQUEST>;
 
 /** Each failure is a readable list of addresses and reasons. It is absent if the port was reached. */
-export interface CallBackResult {
-  readonly peerFailure?: string | undefined;
-  readonly agentFailure?: string | undefined;
-}
+export const CALL_BACK_RESULT = v.object({ peerFailure: v.optional(PROSE), agentFailure: v.optional(PROSE) });
+export type CallBackResult = InferReadonly<typeof CALL_BACK_RESULT>;
 
-export interface InspectionQuery {
-  readonly origin?: BackupOrigin | undefined;
-  /** Reuses the last listing of backups, so that a slow bucket does not keep a cluster frozen. */
-  readonly reusesListing: boolean;
-  /** Without it, a new listing only has the full backups. */
-  readonly pieces?: PieceQuery | undefined;
-}
-
-export interface PieceQuery {
+const PIECE_QUERY = v.object({
   /** No backup's reach goes beyond this target. Without one, the chains of all recent backups are listed. */
-  readonly target?: RestoreTarget | undefined;
+  target: v.optional(RESTORE_TARGET),
   /** If set, only the chain of the backup with this name is listed. */
-  readonly backup?: string | undefined;
+  backup: v.optional(BACKUP_NAME),
   /** Whether to read the pieces that lead to the target. That finds any damage, and the exact revision for a time. */
-  readonly readsPieces?: boolean | undefined;
-}
+  readsPieces: v.optional(v.boolean()),
+});
+export type PieceQuery = InferReadonly<typeof PIECE_QUERY>;
+
+export const INSPECTION_QUERY = v.object({
+  origin: v.optional(BACKUP_ORIGIN),
+  /** Reuses the last listing of backups, so that a slow bucket does not keep a cluster frozen. */
+  reusesListing: v.boolean(),
+  /** Without it, a new listing only has the full backups. */
+  pieces: v.optional(PIECE_QUERY),
+});
+export type InspectionQuery = InferReadonly<typeof INSPECTION_QUERY>;
+
+/** The body of every response that is not a success. */
+export const ERROR_BODY = v.object({ ...PROBLEM_FIELDS, code: ERROR_CODE });
 
 /** No agent of this token has answered. The call may still have taken effect. */
 export class NoAnswerError extends EnvironmentError {

@@ -1,21 +1,42 @@
 /** The state that an agent keeps on its disk, and every rule that changes it. Each change is one atomic write. Pure. */
 
+import * as v from "valibot";
 import { hasMoved } from "#discovery-api/signed/members.ts";
 import { comparePositions } from "#etcd-api/peers/log-position.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
-import type { BackupStatus } from "./backups/backup-status.ts";
-import type { Contact } from "./contact.ts";
+import type { InferReadonly } from "#lib/schema.ts";
+import { BACKUP_STATUS } from "./backups/backup-status.ts";
+import { CONTACT, type Contact } from "./contact.ts";
 import {
   findReplaced,
   hasLostWrites,
   isReplaced,
+  LINEAGE,
   type Lineage,
   REPORTED_GENERATION_MAX,
   toGeneration,
 } from "./lineage.ts";
-import type { ClusterMembers, DataStatus, LastWrite, StoredData } from "./machine-status.ts";
-import { type AbortedAttempt, type Attempt, isHigher, type OpenAttempt } from "./recovery/attempt.ts";
+import {
+  CLUSTER,
+  type DataStatus,
+  LAST_WRITE,
+  type LastWrite,
+  RECOVERY_FIELDS,
+  type StoredData,
+} from "./machine-status.ts";
+import { type Attempt, isHigher, type OpenAttempt } from "./recovery/attempt.ts";
 import type { ReportHint } from "./recovery/recovery-request.ts";
+import {
+  ATTEMPT_ID,
+  BACKUP_NAME,
+  CAPPED_GENERATION,
+  COUNT,
+  defineList,
+  GENERATION,
+  ID,
+  NAME,
+  TIME,
+} from "./schemas.ts";
 
 /**
  * How many aborted attempts an agent remembers. A frozen machine that was down during more aborts than this stays
@@ -23,81 +44,78 @@ import type { ReportHint } from "./recovery/recovery-request.ts";
  */
 const ABORTED_MAX = 32;
 
-export interface AgentState {
+/**
+ * The member as the agent last saw it. This record includes the other agents' ports, and survives damage to the
+ * member's data.
+ */
+const REMEMBERED_MEMBER = v.object({
+  ...CLUSTER.entries,
+  memberId: ID,
+  /** From the last report of this cluster that the member saw. A lineage overrides it. */
+  generation: v.optional(CAPPED_GENERATION),
+  removal: v.optional(v.picklist(["removed", "left"])),
+});
+export type RememberedMember = InferReadonly<typeof REMEMBERED_MEMBER>;
+
+/** The backup status, with the cluster and the token for which it is valid. */
+const REMEMBERED_BACKUPS = v.object({ clusterId: ID, token: NAME, status: BACKUP_STATUS });
+
+/** A backup that retention must keep for a restore. */
+const HELD_BACKUP = v.object({
+  name: BACKUP_NAME,
+  /** The attempt's generation. The backup is released once a recovery has reached this generation or a higher one. */
+  generation: GENERATION,
+  /** Milliseconds since 1970, by this machine's clock. */
+  since: TIME,
+});
+export type HeldBackup = InferReadonly<typeof HELD_BACKUP>;
+
+export const AGENT_STATE = v.object({
+  ...RECOVERY_FIELDS,
   /** The token with which the member last started. */
-  readonly token?: string | undefined;
+  token: v.optional(NAME),
   /** The previous token at that start, if the secret was being replaced. */
-  readonly previousToken?: string | undefined;
-  readonly member?: RememberedMember | undefined;
+  previousToken: v.optional(NAME),
+  member: v.optional(REMEMBERED_MEMBER),
   /**
    * The last write before the member's last start. A start touches the files, which would otherwise make old data look
    * new in a recovery plan.
    */
-  readonly lastWrite?: LastWrite | undefined;
+  lastWrite: v.optional(LAST_WRITE),
   /**
    * Counts the learners that this machine has started since it last had a vote. It is stored so that a restart does not
    * reset the back-off.
    */
-  readonly unpromoted?: { readonly clusterId: string; readonly count: number } | undefined;
+  unpromoted: v.optional(v.object({ clusterId: ID, count: COUNT })),
   /**
    * The cluster that this machine has joined as a learner, until its member has caught up and fits its quota. Every
    * start until then lifts the quota.
    */
-  readonly liftsQuotaIn?: string | undefined;
-  readonly attemptedGeneration: number;
-  readonly attempts: readonly OpenAttempt[];
-  /** This machine's own attempts that will never commit. */
-  readonly aborted: readonly AbortedAttempt[];
-  readonly lineage?: Lineage | undefined;
+  liftsQuotaIn: v.optional(ID),
   /**
    * Whether the lineage was created here or arrived in a request at this agent's port. Only then does the agent pass it
    * on. Otherwise an attacker with the secret but no route to the members could give a forged lineage to a new machine,
    * which would then use it to fence the members.
    */
-  readonly mayFence?: boolean | undefined;
+  mayFence: v.optional(v.boolean()),
   /** Set from the commit of this machine's attempt until the new cluster has had a leader. */
-  readonly founding?: "install" | "start" | undefined;
+  founding: v.optional(v.picklist(["install", "start"])),
   /** This is kept even if `--backup-to` is removed, so that the machine can report that its backups have stopped. */
-  readonly backup?: RememberedBackups | undefined;
-  readonly heldBackups?: readonly HeldBackup[] | undefined;
-}
-
-/** The backup status, with the cluster and the token for which it is valid. */
-export interface RememberedBackups {
-  readonly clusterId: string;
-  readonly token: string;
-  readonly status: BackupStatus;
-}
-
-/** A backup that retention must keep for a restore. */
-export interface HeldBackup {
-  readonly name: string;
-  /** The attempt's generation. The backup is released once a recovery has reached this generation or a higher one. */
-  readonly generation: number;
-  /** Milliseconds since 1970, by this machine's clock. */
-  readonly since: number;
-}
-
-/**
- * The member as the agent last saw it. This record includes the other agents' ports, and survives damage to the
- * member's data.
- */
-export interface RememberedMember extends ClusterMembers {
-  readonly memberId: string;
-  /** From the last report of this cluster that the member saw. A lineage overrides it. */
-  readonly generation?: number | undefined;
-  readonly removal?: "removed" | "left" | undefined;
-}
+  backup: v.optional(REMEMBERED_BACKUPS),
+  heldBackups: v.optional(defineList(HELD_BACKUP)),
+});
+export type AgentState = InferReadonly<typeof AGENT_STATE>;
 
 /** The message that two agents exchange, in a request and in its response. */
-export interface Greeting {
-  readonly from: Contact;
+export const GREETING = v.object({
+  from: CONTACT,
   /** The sender's cluster, if its member has a leader. */
-  readonly serving?: ClusterMembers | undefined;
-  readonly lineage?: Lineage | undefined;
+  serving: v.optional(CLUSTER),
+  lineage: v.optional(LINEAGE),
   /** The IDs of the sender's own aborted attempts. */
-  readonly abortedIds: readonly string[];
-}
+  abortedIds: defineList(ATTEMPT_ID),
+});
+export type Greeting = InferReadonly<typeof GREETING>;
 
 export const EMPTY_STATE: AgentState = { attemptedGeneration: 0, attempts: [], aborted: [] };
 

@@ -1,16 +1,31 @@
 /** Where a machine's agent can be reached, and which URLs other machines can use. Pure. */
+
+import * as v from "valibot";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { isSecure } from "#etcd-api/peers/member.ts";
 import { findHttpHost, isLoopbackHost } from "#lib/local-host.ts";
+import { defineObject, type InferReadonly } from "#lib/schema.ts";
+import { defineList, ID, NAME, PORT } from "./schemas.ts";
 
 export const DEFAULT_AGENT_PORT = 2384;
 
-export interface Contact {
+export const CONTACT = v.object({
   /** The member's name. It is empty for a member that has never started. */
-  readonly name: string;
-  readonly peerUrls: readonly string[];
+  name: NAME,
+  peerUrls: defineList(NAME),
   /** Undefined if it is not known, or if the agent could not open its port. */
-  readonly agentPort?: number | undefined;
-}
+  agentPort: v.optional(PORT),
+});
+export type Contact = InferReadonly<typeof CONTACT>;
+
+export const MEMBERS = defineList(
+  defineObject<ReportedMember>({
+    ...CONTACT.entries,
+    id: ID,
+    clientUrls: defineList(NAME),
+    isLearner: v.boolean(),
+  }),
+);
 
 /** Returns `HOST:PORT` for each host of the peer URLs. */
 export function listAgentAddresses({ peerUrls, agentPort = DEFAULT_AGENT_PORT }: Contact): readonly string[] {

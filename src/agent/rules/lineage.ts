@@ -3,10 +3,13 @@
  * agents use that record to fence their members. Pure.
  */
 
+import * as v from "valibot";
 import { REPLACED_MAX } from "#discovery-api/messages/protocol.ts";
-import type { Report, ReportedMember } from "#discovery-api/signed/messages.ts";
-import { comparePositions, type LogPosition } from "#etcd-api/peers/log-position.ts";
-import type { Contact } from "./contact.ts";
+import type { Report } from "#discovery-api/signed/messages.ts";
+import { comparePositions } from "#etcd-api/peers/log-position.ts";
+import type { InferReadonly } from "#lib/schema.ts";
+import { CONTACT, MEMBERS } from "./contact.ts";
+import { CAPPED_GENERATION, COUNT, defineList, GENERATION, ID, IDS, LOG_POSITION, SIZE } from "./schemas.ts";
 
 /** Generation N starts at N times this revision, which is above every revision that a client has seen before. */
 export const GENERATION_REVISIONS = 1e12;
@@ -16,30 +19,32 @@ export const GENERATION_REVISIONS = 1e12;
  */
 export const REPORTED_GENERATION_MAX = 4000;
 
-export interface Lineage {
-  readonly clusterId: string;
-  /** The last members that this machine has heard of. */
-  readonly members: readonly ReportedMember[];
-  readonly generation: number;
-  /** The wanted number of voters at the time of the recovery. */
-  readonly size: number;
-  /** Includes the clusters that earlier recoveries have replaced. */
-  readonly replaces: readonly ReplacedCluster[];
-  /** The members of those clusters that had left on purpose. Their machines stay out. */
-  readonly leftIds: readonly string[];
-}
-
-export interface ReplacedCluster {
-  readonly clusterId: string;
-  readonly generation: number;
+const REPLACED_CLUSTER = v.object({
+  clusterId: ID,
+  generation: CAPPED_GENERATION,
   /** The machines that the new cluster keeps calling. */
-  readonly contacts: readonly Contact[];
+  contacts: defineList(CONTACT),
   /** The newest state that the recovery has seen. */
-  readonly lastEntry: LogPosition;
-  readonly revision: number;
+  lastEntry: LOG_POSITION,
+  revision: COUNT,
   /** Whether a majority's logs were compared, so that no acknowledged write can lie beyond that state. */
-  readonly isFinal: boolean;
-}
+  isFinal: v.boolean(),
+});
+export type ReplacedCluster = InferReadonly<typeof REPLACED_CLUSTER>;
+
+export const LINEAGE = v.object({
+  clusterId: ID,
+  /** The last members that this machine has heard of. */
+  members: MEMBERS,
+  generation: GENERATION,
+  /** The wanted number of voters at the time of the recovery. */
+  size: SIZE,
+  /** Includes the clusters that earlier recoveries have replaced. */
+  replaces: defineList(REPLACED_CLUSTER),
+  /** The members of those clusters that had left on purpose. Their machines stay out. */
+  leftIds: IDS,
+});
+export type Lineage = InferReadonly<typeof LINEAGE>;
 
 /** The part of `StoredData` that is compared with a lineage. */
 interface DataPosition {

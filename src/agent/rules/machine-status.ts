@@ -1,118 +1,41 @@
 /** A machine's status, as its agent gives it. `quorate status`, doctor, health reports, liveness and recovery all use it. Pure. */
 
+import * as v from "valibot";
 import type { MemberEvidence } from "#discovery-api/health/member-health.ts";
 import { abbreviateToken } from "#discovery-api/messages/protocol.ts";
-import type { Report, ReportedAlarm, ReportedMember } from "#discovery-api/signed/messages.ts";
-import type { Protection } from "#discovery-api/signed/protection.ts";
-import type { LogPosition } from "#etcd-api/peers/log-position.ts";
+import type { Report, ReportedAlarm } from "#discovery-api/signed/messages.ts";
+import { PROTECTION_LEVELS, type Protection } from "#discovery-api/signed/protection.ts";
 import type { DataFormat, ProgramVersion } from "#etcd-core/cluster/check-version.ts";
-import type { ErrorCode } from "#lib/error-codes.ts";
-import type { Problem } from "#lib/errors.ts";
-import type { BackupStatus } from "./backups/backup-status.ts";
-import type { PieceStatus, Reach } from "./backups/pieces.ts";
-import type { Contact } from "./contact.ts";
-import type { Lineage } from "./lineage.ts";
-import type { AbortedAttempt, AttemptStep, OpenAttempt } from "./recovery/attempt.ts";
-
-/** IDs are lower-case hex, and times are milliseconds since 1970 by that machine's clock. */
-export interface MachineStatus extends Contact {
-  /**
-   * A random ID that is new for each agent process. It distinguishes one machine with two addresses from two copies of
-   * one disk.
-   */
-  readonly instance: string;
-  /** Changes with each restart, also if only the member restarts. */
-  readonly run: string;
-  /** Whether `quorate restart` ends the agent, and not only its member. */
-  readonly exitsToRestart: boolean;
-  /** Whether the machine has `--rejoin`. */
-  readonly rejoins?: boolean | undefined;
-  /** The settings that should be equal on all machines, by flag, without those that have their default. No secrets. */
-  readonly settings: Readonly<Record<string, string>>;
-  readonly activity: MachineActivity;
-  readonly failure?: MemberFailure | undefined;
-  readonly crashes?: MemberCrashes | undefined;
-  /** The problems in spite of which the member was last started. */
-  readonly warnings?: readonly StartWarning[] | undefined;
-  /** The protection according to the member's settings, whether or not the member runs. */
-  readonly protection?: Protection | undefined;
-  /** Undefined if the machine has no data. */
-  readonly data?: DataStatus | undefined;
-  /** The data that the machine has moved aside. */
-  readonly aside: readonly DataStatus[];
-  /** Undefined unless the member's process runs. */
-  readonly member?: MemberStatus | undefined;
-  /** Whether the data belongs to a learner that this machine has started, and that has never had a vote. */
-  readonly isUnpromoted?: boolean | undefined;
-  /** Whether the member is being defragmented, or is about to be. Its clients then get no answers. */
-  readonly isDefragmenting?: boolean | undefined;
-  readonly faults: readonly MachineFault[];
-  /** The cluster's alarms, if the member has just been able to read them. */
-  readonly alarms?: readonly ReportedAlarm[] | undefined;
-  /** The machines that this one has heard from lately. */
-  readonly contacts: readonly Contact[];
-  /** The wanted number of voters, as far as this machine knows. */
-  readonly size?: number | undefined;
-
-  readonly lineage?: Lineage | undefined;
-  /** The highest generation for which this machine has been frozen, or 0. */
-  readonly attemptedGeneration: number;
-  readonly attempts: readonly OpenAttempt[];
-  readonly aborted: readonly AbortedAttempt[];
-  /** The attempt that this agent is driving right now. */
-  readonly driving?: { readonly id: string; readonly step: AttemptStep } | undefined;
-  /** Only an inspection lists backups, and only if there is a location to list. */
-  readonly backups?: BackupListing | undefined;
-  /** Why the machine could neither start a new cluster nor join one. Only an inspection tries that. */
-  readonly obstacle?: Problem | undefined;
-  /** The quota according to the member's settings. Only an inspection sets it. */
-  readonly quotaBytes?: number | undefined;
-  /** Whether the agent follows an order's `carryover`, and does not just drop that field. Only an inspection sets it. */
-  readonly carriesOver?: boolean | undefined;
-  /** Whether the machine has `--backup-to`. */
-  readonly takesBackups: boolean;
-  /** Whether it has `--backup-to none`. */
-  readonly declinesBackups?: boolean | undefined;
-  /** The names of the backups that an unfinished restore needs. */
-  readonly heldBackups?: readonly string[] | undefined;
-  /** Undefined unless this machine is expected to take backups. `isBackupOverdue` evaluates it. */
-  readonly backup?: BackupStatus | undefined;
-  /** Undefined unless the member runs, and continuous backup is on. */
-  readonly pieces?: PieceStatus | undefined;
-  /** Whether the agent defragments, compacts and disarms the NOSPACE alarm. */
-  readonly managesSpace?: boolean | undefined;
-  /** The current secret, and then the previous one while it is being replaced. */
-  readonly secrets?: readonly SecretStatus[] | undefined;
-
-  /** quorate's version. */
-  readonly version: string;
-  /** The version of the member's program at its last start or trial start. */
-  readonly programVersion?: ProgramVersion | undefined;
-  readonly freeBytes: number;
-  /** Set if `--wal-dir` is on another file system than the data directory. */
-  readonly freeWalBytes?: number | undefined;
-  readonly time: number;
-}
-
-export interface MachineActivity {
-  /** `failed` means that the member has exited or may not start. The agent keeps trying. */
-  readonly type: "starting" | "running" | "waiting" | "frozen" | "failed" | "stopping";
-  /** The reason for waiting. For `failed`, the member's last error. */
-  readonly reason?: string | undefined;
-  /**
-   * A waiting machine's countdown: the time until it replaces the member that `reason` names, as of its last survey.
-   * Undefined if it waits for anything else.
-   */
-  readonly leftMs?: number | undefined;
-}
+import { defineObject, type InferReadonly } from "#lib/schema.ts";
+import { BACKUP_STATUS } from "./backups/backup-status.ts";
+import { PIECE_STATUS, REACH } from "./backups/pieces.ts";
+import { CONTACT, MEMBERS } from "./contact.ts";
+import { LINEAGE } from "./lineage.ts";
+import { ABORTED_ATTEMPT, ATTEMPT_STEPS, OPEN_ATTEMPT } from "./recovery/attempt.ts";
+import {
+  ASIDE_FOLDER,
+  ATTEMPT_ID,
+  BACKUP_NAME,
+  CAPPED_GENERATION,
+  COUNT,
+  defineList,
+  definePattern,
+  ERROR_CODE,
+  GENERATION,
+  ID,
+  IDS,
+  LIST_LENGTH_MAX,
+  LOG_POSITION,
+  NAME,
+  PROBLEM,
+  PROBLEM_FIELDS,
+  PROSE,
+  SIZE,
+  TIME,
+} from "./schemas.ts";
 
 /** A machine's reason for waiting begins with these words until the machine has passed the checks for a join. */
 export const CHECKING_JOIN = "it is joining cluster";
-
-export interface StartWarning extends Problem {
-  /** Set if the member accepts certificates that are in `--revoked`. */
-  readonly ignoresRevoked?: boolean | undefined;
-}
 
 export interface MemberExit {
   /** 0 after a clean shutdown, and 128 plus the number of any other signal. */
@@ -121,168 +44,314 @@ export interface MemberExit {
   readonly error: string;
 }
 
+const BACKUPS_MAX = 100_000;
+const SETTINGS_MAX = 500;
+
+/** Like all IDs in the agent, these are lower-case hex, as etcd prints them. Only etcd's protocols and files use numbers. */
+export const MEMBER_IDS = v.object({ clusterId: ID, memberId: ID });
+export type MemberIds = InferReadonly<typeof MEMBER_IDS>;
+
+export const CLUSTER = v.object({ clusterId: ID, members: MEMBERS });
+export type ClusterMembers = InferReadonly<typeof CLUSTER>;
+
+const ACTIVITY = v.object({
+  /** `failed` means that the member has exited or may not start. The agent keeps trying. */
+  type: v.picklist(["starting", "running", "waiting", "frozen", "failed", "stopping"]),
+  /** The reason for waiting. For `failed`, the member's last error. */
+  reason: v.optional(PROSE),
+  /**
+   * A waiting machine's countdown: the time until it replaces the member that `reason` names, as of its last survey.
+   * Undefined if it waits for anything else.
+   */
+  leftMs: v.optional(COUNT),
+});
+export type MachineActivity = InferReadonly<typeof ACTIVITY>;
+
+const START_WARNING = v.object({
+  ...PROBLEM_FIELDS,
+  /** Set if the member accepts certificates that are in `--revoked`. */
+  ignoresRevoked: v.optional(v.boolean()),
+});
+export type StartWarning = InferReadonly<typeof START_WARNING>;
+
 /** The failed starts since the member last served. It stays set during the next start, until the member serves. */
-export interface MemberFailure extends Problem {
+const MEMBER_FAILURE = v.object({
+  ...PROBLEM_FIELDS,
   /** Undefined if the agent has not started the member, for example because of its version. */
-  readonly exitCode?: number | undefined;
-  readonly attempts: number;
+  exitCode: v.optional(COUNT),
+  attempts: COUNT,
   /** How long ago the first of these starts failed, by that machine's monotonic clock. */
-  readonly forMs: number;
-}
+  forMs: COUNT,
+});
+export type MemberFailure = InferReadonly<typeof MEMBER_FAILURE>;
 
 /** The unexpected exits of a member that had served. Unlike a failure, they are not forgotten when it serves again. */
-export interface MemberCrashes {
+const MEMBER_CRASHES = v.object({
   /** Since the agent's start. */
-  readonly count: number;
+  count: COUNT,
   /** Whether the recent ones reach the limit in `CRASHES`. */
-  readonly areFrequent: boolean;
-}
+  areFrequent: v.boolean(),
+});
+export type MemberCrashes = InferReadonly<typeof MEMBER_CRASHES>;
 
 /** A part of the agent that is failing, even though the member may be running. */
-export interface MachineFault extends Problem {
-  readonly kind: "report" | "healing" | "backup" | "space" | "port";
-  readonly code?: ErrorCode | undefined;
-}
-
-/** A summary of a data directory's files. */
-export interface StoredData {
-  /** Why the data cannot be used, if it is damaged. */
-  readonly damage?: string | undefined;
-  /** Set if `damage` only says that the files cannot be read. They may be intact, so they are never moved for that. */
-  readonly isUnreadable?: boolean | undefined;
-  /** The IDs are undefined only if the log is damaged or missing. */
-  readonly clusterId?: string | undefined;
-  readonly memberId?: string | undefined;
-  /** The members after every entry of the log, committed or not. Empty if they cannot be read. */
-  readonly members: readonly ReportedMember[];
-  /** The last write at the time when the files were last read. Undefined if they could not be read. */
-  readonly lastWrite?: LastWrite | undefined;
-  /** As of the last time that the files were read, which is before the member's start. */
-  readonly format?: DataFormat | undefined;
-  /** Only an inspection reads this, and only from intact data. */
-  readonly contents?: DataContents | undefined;
-  /** The name of the `aside-…` folder. Undefined for the member's current data. */
-  readonly folder?: string | undefined;
-  /** The absolute path of the data directory, or of that folder. */
-  readonly path: string;
-}
+const MACHINE_FAULT = v.object({
+  ...PROBLEM_FIELDS,
+  kind: v.picklist(["report", "healing", "backup", "space", "port"]),
+  code: v.optional(ERROR_CODE),
+});
+export type MachineFault = InferReadonly<typeof MACHINE_FAULT>;
 
 /** The end of a member's log, and the time by which the log had got there. */
-export interface LastWrite {
-  readonly memberId: string;
-  readonly entry: LogPosition;
+export const LAST_WRITE = v.object({
+  memberId: ID,
+  entry: LOG_POSITION,
   /** Milliseconds since 1970. */
-  readonly time: number;
-}
+  time: TIME,
+});
+export type LastWrite = InferReadonly<typeof LAST_WRITE>;
 
-export interface DataContents {
+const DATA_CONTENTS = v.object({
   /** The last entry of the log, committed or not. */
-  readonly lastEntry: LogPosition;
+  lastEntry: LOG_POSITION,
   /** The database's revision. The log may hold later writes. */
-  readonly revision: number;
+  revision: COUNT,
   /** The size of the database, and of the entries that it has not applied. */
-  readonly bytes: number;
+  bytes: COUNT,
   /** When the database was last changed. */
-  readonly writtenAt: number;
+  writtenAt: TIME,
   /** The members that `quorate leave` or a shrink has removed, as this database records them. */
-  readonly leftIds: readonly string[];
-}
+  leftIds: IDS,
+});
+export type DataContents = InferReadonly<typeof DATA_CONTENTS>;
 
-export interface DataStatus extends StoredData {
-  readonly state: "intact" | "damaged" | "removed" | "left";
-  readonly generation: number;
+/** A summary of a data directory's files. */
+const STORED_DATA = v.object({
+  /** Why the data cannot be used, if it is damaged. */
+  damage: v.optional(PROSE),
+  /** Set if `damage` only says that the files cannot be read. They may be intact, so they are never moved for that. */
+  isUnreadable: v.optional(v.boolean()),
+  /** The IDs are undefined only if the log is damaged or missing. */
+  clusterId: v.optional(ID),
+  memberId: v.optional(ID),
+  /** The members after every entry of the log, committed or not. Empty if they cannot be read. */
+  members: MEMBERS,
+  /** The last write at the time when the files were last read. Undefined if they could not be read. */
+  lastWrite: v.optional(LAST_WRITE),
+  /** As of the last time that the files were read, which is before the member's start. */
+  format: v.optional(
+    defineObject<DataFormat>({
+      clusterVersion: v.optional(NAME),
+      hasV2Entries: v.boolean(),
+      hasStaleLearners: v.boolean(),
+    }),
+  ),
+  /** Only an inspection reads this, and only from intact data. */
+  contents: v.optional(DATA_CONTENTS),
+  /** The name of the `aside-…` folder. Undefined for the member's current data. */
+  folder: v.optional(ASIDE_FOLDER),
+  /** The absolute path of the data directory, or of that folder. */
+  path: NAME,
+});
+export type StoredData = InferReadonly<typeof STORED_DATA>;
+
+const DATA_STATUS = v.object({
+  ...STORED_DATA.entries,
+  state: v.picklist(["intact", "damaged", "removed", "left"]),
+  generation: CAPPED_GENERATION,
   /** Whether a recovery has replaced this data's cluster without all the writes that are in it. */
-  readonly hasLostWrites: boolean;
-}
+  hasLostWrites: v.boolean(),
+});
+export type DataStatus = InferReadonly<typeof DATA_STATUS>;
+
+const COUNTS_BY_PEER = v.pipe(v.record(ID, COUNT), v.maxEntries(LIST_LENGTH_MAX));
 
 /** The status that the agent reads from its own member. The optional fields are absent if the member does not reveal them. */
-export interface MemberStatus {
+const MEMBER_STATUS = v.object({
   /** `starting` means that it serves no clients yet. etcd stays like that if it is restarted without a quorum. */
-  readonly role: "leader" | "follower" | "no-leader" | "starting" | "unknown";
+  role: v.picklist(["leader", "follower", "no-leader", "starting", "unknown"]),
   /**
    * Whether it has just answered a linearizable read over gRPC, even with a permission error. Undefined if the agent
    * cannot connect to its member, for example because of a certificate.
    */
-  readonly serves?: boolean | undefined;
+  serves: v.optional(v.boolean()),
   /** Whether it does not serve, but has lately applied entries, received a snapshot or worked on its start. */
-  readonly isAdvancing?: boolean | undefined;
+  isAdvancing: v.optional(v.boolean()),
   /** Why the role is unknown, such as a certificate that is rejected. */
-  readonly fault?: Problem | undefined;
+  fault: v.optional(PROBLEM),
   /** The member's own list, from its peer port. */
-  readonly cluster?: ClusterMembers | undefined;
-  readonly version?: string | undefined;
+  cluster: v.optional(CLUSTER),
+  version: v.optional(PROSE),
   /** The size of the database's file, which is what the quota limits. */
-  readonly dbBytes?: number | undefined;
+  dbBytes: v.optional(COUNT),
   /**
    * Roughly the size that would remain after a defragmentation. After a compaction, etcd only lowers it with the next
    * writes.
    */
-  readonly dbInUseBytes?: number | undefined;
+  dbInUseBytes: v.optional(COUNT),
   /** The configured quota. Absent if the member has none. */
-  readonly quotaBytes?: number | undefined;
+  quotaBytes: v.optional(COUNT),
   /** Whether the agent has started this newcomer without its quota, so that it cannot raise the NOSPACE alarm. */
-  readonly isQuotaLifted?: boolean | undefined;
+  isQuotaLifted: v.optional(v.boolean()),
   /** Also true if an operator has asked for the defragmentation. etcd 3.4 does not reveal it. */
-  readonly isDefragmenting?: boolean | undefined;
-  readonly compactRevision?: number | undefined;
-  readonly revision?: number | undefined;
+  isDefragmenting: v.optional(v.boolean()),
+  compactRevision: v.optional(COUNT),
+  revision: v.optional(COUNT),
   /** Rises with each change of a user or a role. */
-  readonly authRevision?: number | undefined;
+  authRevision: v.optional(COUNT),
   /** Whether authentication is enabled. The agent only finds that out where it matters; see `UserProbe`. */
-  readonly hasUsers?: boolean | undefined;
+  hasUsers: v.optional(v.boolean()),
   /** The index of the last log entry that it has applied. */
-  readonly appliedIndex?: number | undefined;
+  appliedIndex: v.optional(COUNT),
   /** The size of its database, and of the snapshot that it is receiving. */
-  readonly snapshotBytes?: number | undefined;
+  snapshotBytes: v.optional(COUNT),
   /** Counted since the member started, by the peer's ID. */
-  readonly traffic?:
-    | {
-        readonly receivedBytes: CountsByPeer;
-        readonly sendFailures: CountsByPeer;
-        readonly roundTripSeconds?: CountsByPeer | undefined;
-      }
-    | undefined;
+  traffic: v.optional(
+    v.object({
+      receivedBytes: COUNTS_BY_PEER,
+      sendFailures: COUNTS_BY_PEER,
+      roundTripSeconds: v.optional(COUNTS_BY_PEER),
+    }),
+  ),
   /** The member's certificate that expires first. */
-  readonly certificate?: { readonly file: string; readonly from: number; readonly until: number } | undefined;
-}
+  certificate: v.optional(v.object({ file: NAME, from: TIME, until: TIME })),
+});
+export type MemberStatus = InferReadonly<typeof MEMBER_STATUS>;
 
-type CountsByPeer = Readonly<Record<string, number>>;
-
-/** Like all IDs in the agent, these are lower-case hex, as etcd prints them. Only etcd's protocols and files use numbers. */
-export interface MemberIds {
-  readonly clusterId: string;
-  readonly memberId: string;
-}
-
-export interface ClusterMembers {
-  readonly clusterId: string;
-  readonly members: readonly ReportedMember[];
-}
-
-export interface BackupListing {
-  /** The newest comes first. Backups that an attempt has found damaged are listed in `damaged` as well. */
-  readonly found: readonly ListedBackup[];
-  readonly damaged: readonly string[];
-  /** Why the location could not be listed. */
-  readonly problem?: string | undefined;
-}
-
-export interface ListedBackup {
-  readonly name: string;
-  readonly time: number;
-  readonly clusterId: string;
-  readonly generation: number;
-  readonly revision: number;
+export const LISTED_BACKUP = v.object({
+  name: BACKUP_NAME,
+  time: TIME,
+  clusterId: ID,
+  generation: CAPPED_GENERATION,
+  revision: COUNT,
   /** The backup has every write up to this entry. */
-  readonly lastEntry: LogPosition;
+  lastEntry: LOG_POSITION,
   /** See `BackupInfo` for both. */
-  readonly isOfStoppedMember?: boolean | undefined;
-  readonly uncompressedBytes?: number | undefined;
+  isOfStoppedMember: v.optional(v.boolean()),
+  uncompressedBytes: v.optional(COUNT),
   /** The size of the stored file. */
-  readonly bytes: number;
+  bytes: COUNT,
   /** How far its pieces lead. Only set if it has any, and if the listing was asked for them. */
-  readonly reach?: Reach | undefined;
-}
+  reach: v.optional(REACH),
+});
+export type ListedBackup = InferReadonly<typeof LISTED_BACKUP>;
+
+const BACKUP_LISTING = v.object({
+  /** The newest comes first. Backups that an attempt has found damaged are listed in `damaged` as well. */
+  found: defineList(LISTED_BACKUP, BACKUPS_MAX),
+  damaged: defineList(BACKUP_NAME, BACKUPS_MAX),
+  /** Why the location could not be listed. */
+  problem: v.optional(PROSE),
+});
+export type BackupListing = InferReadonly<typeof BACKUP_LISTING>;
+
+const SECRET_STATUS = v.object({
+  /**
+   * The token, shortened by `abbreviateToken`, so that a holder of the old secret does not learn the URL of the new
+   * token's page.
+   */
+  id: NAME,
+  /** The ID of the secret that this one was made to replace. */
+  succeeds: v.optional(NAME),
+  /** Whether the cluster has reported a backup that is encrypted with this secret. */
+  hasBackup: v.boolean(),
+});
+export type SecretStatus = InferReadonly<typeof SECRET_STATUS>;
+
+const LEVEL_FIELDS = { peer: v.picklist(PROTECTION_LEVELS), client: v.picklist(PROTECTION_LEVELS) };
+const PROTECTION = defineObject<Protection>({
+  ...LEVEL_FIELDS,
+  remote: v.optional(v.object(LEVEL_FIELDS)),
+  allowsLess: v.optional(v.boolean()),
+});
+
+/** The fields that a machine's status takes from its stored state. */
+export const RECOVERY_FIELDS = {
+  lineage: v.optional(LINEAGE),
+  /** The highest generation for which this machine has been frozen, or 0. */
+  attemptedGeneration: GENERATION,
+  attempts: defineList(OPEN_ATTEMPT),
+  /** This machine's own attempts that will never commit. */
+  aborted: defineList(ABORTED_ATTEMPT),
+};
+
+/** IDs are lower-case hex, and times are milliseconds since 1970 by that machine's clock. */
+export const MACHINE_STATUS = v.object({
+  ...CONTACT.entries,
+  ...RECOVERY_FIELDS,
+  /**
+   * A random ID that is new for each agent process. It distinguishes one machine with two addresses from two copies of
+   * one disk.
+   */
+  instance: ID,
+  /** Changes with each restart, also if only the member restarts. */
+  run: NAME,
+  /** Whether `quorate restart` ends the agent, and not only its member. */
+  exitsToRestart: v.boolean(),
+  /** Whether the machine has `--rejoin`. */
+  rejoins: v.optional(v.boolean()),
+  /** The settings that should be equal on all machines, by flag, without those that have their default. No secrets. */
+  settings: v.pipe(v.record(definePattern(/^--[\w.-]{1,99}$/), PROSE), v.maxEntries(SETTINGS_MAX)),
+  activity: ACTIVITY,
+  failure: v.optional(MEMBER_FAILURE),
+  crashes: v.optional(MEMBER_CRASHES),
+  /** The problems in spite of which the member was last started. */
+  warnings: v.optional(defineList(START_WARNING)),
+  /** The protection according to the member's settings, whether or not the member runs. */
+  protection: v.optional(PROTECTION),
+  /** Undefined if the machine has no data. */
+  data: v.optional(DATA_STATUS),
+  /** The data that the machine has moved aside. */
+  aside: defineList(DATA_STATUS),
+  /** Undefined unless the member's process runs. */
+  member: v.optional(MEMBER_STATUS),
+  /** Whether the data belongs to a learner that this machine has started, and that has never had a vote. */
+  isUnpromoted: v.optional(v.boolean()),
+  /** Whether the member is being defragmented, or is about to be. Its clients then get no answers. */
+  isDefragmenting: v.optional(v.boolean()),
+  faults: defineList(MACHINE_FAULT),
+  /** The machines that this one has heard from lately. */
+  contacts: defineList(CONTACT),
+  /** The wanted number of voters, as far as this machine knows. */
+  size: v.optional(SIZE),
+  /** The attempt that this agent is driving right now. */
+  driving: v.optional(v.object({ id: ATTEMPT_ID, step: v.picklist(ATTEMPT_STEPS) })),
+  /** Only an inspection lists backups, and only if there is a location to list. */
+  backups: v.optional(BACKUP_LISTING),
+  /** Why the machine could neither start a new cluster nor join one. Only an inspection tries that. */
+  obstacle: v.optional(PROBLEM),
+  /** The quota according to the member's settings. Only an inspection sets it. */
+  quotaBytes: v.optional(COUNT),
+  /** The cluster's alarms, if the member has just been able to read them. */
+  alarms: v.optional(defineList(defineObject<ReportedAlarm>({ member: ID, type: NAME }))),
+  /** Whether the agent follows an order's `carryover`, and does not just drop that field. Only an inspection sets it. */
+  carriesOver: v.optional(v.boolean()),
+  /** Whether the machine has `--backup-to`. */
+  takesBackups: v.boolean(),
+  /** Whether it has `--backup-to none`. */
+  declinesBackups: v.optional(v.boolean()),
+  /** The names of the backups that an unfinished restore needs. */
+  heldBackups: v.optional(defineList(BACKUP_NAME)),
+  /** Undefined unless this machine is expected to take backups. `isBackupOverdue` evaluates it. */
+  backup: v.optional(BACKUP_STATUS),
+  /** Undefined unless the member runs, and continuous backup is on. */
+  pieces: v.optional(PIECE_STATUS),
+  /** Whether the agent defragments, compacts and disarms the NOSPACE alarm. */
+  managesSpace: v.optional(v.boolean()),
+  /** The current secret, and then the previous one while it is being replaced. */
+  secrets: v.optional(defineList(SECRET_STATUS)),
+  /** quorate's version. */
+  version: NAME,
+  /** The version of the member's program at its last start or trial start. */
+  programVersion: v.optional(
+    defineObject<ProgramVersion>({ own: NAME, newest: v.optional(NAME), isNode: v.optional(v.boolean()) }),
+  ),
+  freeBytes: COUNT,
+  /** Set if `--wal-dir` is on another file system than the data directory. */
+  freeWalBytes: v.optional(COUNT),
+  time: TIME,
+});
+export type MachineStatus = InferReadonly<typeof MACHINE_STATUS>;
 
 /**
  * Whether the member claims to lead or to follow a leader. A member whose disk hangs never takes that back, so prefer
@@ -334,18 +403,6 @@ export function toMemberEvidence(machine: MachineStatus): MemberEvidence {
 
 export const BOTH_JOIN_URLS =
   "the new join URL in QUORATE_JOIN_URL and the old one in QUORATE_PREVIOUS_JOIN_URL";
-
-export interface SecretStatus {
-  /**
-   * The token, shortened by `abbreviateToken`, so that a holder of the old secret does not learn the URL of the new
-   * token's page.
-   */
-  readonly id: string;
-  /** The ID of the secret that this one was made to replace. */
-  readonly succeeds?: string | undefined;
-  /** Whether the cluster has reported a backup that is encrypted with this secret. */
-  readonly hasBackup: boolean;
-}
 
 export function describeSecret(
   token: string,

@@ -4,11 +4,11 @@
  */
 import { strictEqual } from "node:assert";
 import * as v from "valibot";
-import { applyGreeting, EMPTY_STATE } from "#agent/rules/agent-state.ts";
+import { AGENT_STATE, applyGreeting, EMPTY_STATE, GREETING } from "#agent/rules/agent-state.ts";
 import { assessCluster } from "#agent/rules/health/assess-cluster.ts";
+import { MACHINE_STATUS } from "#agent/rules/machine-status.ts";
 import { planRecovery } from "#agent/rules/recovery/plan-recovery.ts";
-import { formatCommand } from "#agent/rules/recovery/recovery-request.ts";
-import { AGENT_STATE, GREETING, MACHINE_STATUS, RECOVERY_ORDER } from "#agent/rules/schemas.ts";
+import { formatCommand, RECOVERY_ORDER } from "#agent/rules/recovery/recovery-request.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { Random } from "#test/sim/random.ts";
 import { SAMPLES } from "#test/unit/agent/api/samples.ts";

@@ -3,8 +3,7 @@
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
-import { type AgentState, EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import { AGENT_STATE } from "#agent/rules/schemas.ts";
+import { AGENT_STATE, type AgentState, EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { getAgentFolder } from "#etcd-core/data-dir/data-paths.ts";
 import { withDiskErrors } from "#etcd-core/data-dir/disk-errors.ts";
 import { EnvironmentError } from "#lib/errors.ts";

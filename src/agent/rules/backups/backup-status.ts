@@ -1,16 +1,20 @@
 /** How up to date a machine's backups are, and the one rule that says when they are overdue. Pure. */
+import * as v from "valibot";
+import type { InferReadonly } from "#lib/schema.ts";
+import { COUNT, TIME } from "../schemas.ts";
 
 /** A backup that is due gets one more interval to succeed, within these limits. */
 const GRACE_MS = { min: 120_000, max: 3_600_000 };
 
 /** Times are milliseconds since 1970, and are only compared with the same machine's clock. */
-export interface BackupStatus {
+export const BACKUP_STATUS = v.object({
   /** When the cluster's newest backup in this machine's destination was taken. Undefined if there is none yet. */
-  readonly lastAt?: number | undefined;
+  lastAt: v.optional(TIME),
   /** When the next backup is due, which may be in the past. A restart does not change it. */
-  readonly dueAt: number;
-  readonly intervalMs: number;
-}
+  dueAt: TIME,
+  intervalMs: COUNT,
+});
+export type BackupStatus = InferReadonly<typeof BACKUP_STATUS>;
 
 /** The part of `MachineStatus` that the rule needs. */
 interface BackupFacts {

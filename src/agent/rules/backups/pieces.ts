@@ -2,8 +2,12 @@
  * Continuous backup stores the writes after a full backup as a chain of pieces. These rules say how far a chain reaches,
  * when it is too far behind, and when it expires. docs/internals/backups.md explains them. Pure.
  */
+
+import * as v from "valibot";
 import type { PrunedBackups } from "#backup/retention.ts";
 import { comparePositions, type LogPosition } from "#etcd-api/peers/log-position.ts";
+import type { InferReadonly } from "#lib/schema.ts";
+import { BACKUP_NAME, COUNT, LOG_POSITION, PROSE, TIME } from "../schemas.ts";
 
 /** The backup to which a chain belongs. Both values are known before that backup has been stored. */
 export interface ChainId {
@@ -30,20 +34,24 @@ export interface ListedPiece extends PieceInfo {
 }
 
 /** The state that a backup has once its pieces are applied. */
-export interface Reach extends HistoryPoint {
+export const REACH = v.object({
+  time: TIME,
+  revision: COUNT,
+  lastEntry: LOG_POSITION,
   /** The size of those pieces. */
-  readonly bytes: number;
+  bytes: COUNT,
   /** Set if the next revision exists, but is later than the one that was asked for. */
-  readonly isAtTarget?: boolean | undefined;
+  isAtTarget: v.optional(v.boolean()),
   /** Set if that next revision has arrived late, so that it may have been written before the target after all. */
-  readonly doubt?: string | undefined;
+  doubt: v.optional(PROSE),
   /** Set if no piece is applied, and the backup's own writes after `revision` are left out. */
-  readonly isRewound?: boolean | undefined;
+  isRewound: v.optional(v.boolean()),
   /** Set if the cluster has since lost the end of this chain. */
-  readonly rollback?: string | undefined;
+  rollback: v.optional(PROSE),
   /** Why the chain cannot be followed any further, although it goes on. */
-  readonly problem?: string | undefined;
-}
+  problem: v.optional(PROSE),
+});
+export type Reach = InferReadonly<typeof REACH>;
 
 /** Returns the state that a restore of this backup produces. */
 export function getReach(backup: HistoryPoint & { readonly reach?: Reach | undefined }): HistoryPoint {
@@ -133,19 +141,20 @@ export interface ChainProgress {
 }
 
 /** The part of a machine's status that describes continuous backup to its destination. */
-export interface PieceStatus {
+export const PIECE_STATUS = v.object({
   /** `--backup-piece-interval` */
-  readonly intervalMs: number;
+  intervalMs: COUNT,
   /**
    * The destination has every write that is older than this. Undefined for a short time after the agent's start, until
    * the agent has found out.
    */
-  readonly lagMs?: number | undefined;
+  lagMs: v.optional(COUNT),
   /** The name of the backup whose pieces this machine stores, as long as it keeps up. */
-  readonly backup?: string | undefined;
+  backup: v.optional(BACKUP_NAME),
   /** Why this machine's last piece or chain has failed. */
-  readonly problem?: string | undefined;
-}
+  problem: v.optional(PROSE),
+});
+export type PieceStatus = InferReadonly<typeof PIECE_STATUS>;
 
 /**
  * How much later than its interval a piece may be. After the first time a new backup is due, and after the second an

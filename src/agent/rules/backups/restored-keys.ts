@@ -1,49 +1,61 @@
 /** The keys that a restore would bring back, and the calls with which an operator's command learns about them. Pure. */
+
+import * as v from "valibot";
 import { plural } from "#lib/plural.ts";
-import type { MemberIds } from "../machine-status.ts";
-import type { AppliedPieces, BackupOrigin } from "../recovery/recovery-request.ts";
+import type { InferReadonly } from "#lib/schema.ts";
+import { MEMBER_IDS } from "../machine-status.ts";
+import { APPLIED_PIECES, BACKUP_ORIGIN } from "../recovery/recovery-request.ts";
+import { ATTEMPT_ID, BACKUP_NAME, COUNT, defineList, NAME } from "../schemas.ts";
 
 /** A moment in the backups. */
-export interface BackupState {
+const BACKUP_STATE = v.object({
   /** The name of the full backup. */
-  readonly name: string;
-  readonly origin?: BackupOrigin | undefined;
+  name: BACKUP_NAME,
+  origin: v.optional(BACKUP_ORIGIN),
   /** Without it, the full backup is used as it is. */
-  readonly reach?: AppliedPieces | undefined;
-}
+  reach: v.optional(APPLIED_PIECES),
+});
+export type BackupState = InferReadonly<typeof BACKUP_STATE>;
 
-export interface KeyGroup {
-  readonly count: number;
-  /** The size of the keys and their values. */
-  readonly bytes: number;
-  /** The first few keys, decoded as UTF-8 and shortened. */
-  readonly examples: readonly string[];
-}
+export const PREVIEW_ORDER = v.object({
+  ...BACKUP_STATE.entries,
+  /** Set to compare the backup with the machine's own data. `member` is set while the member runs. */
+  present: v.optional(v.object({ member: v.optional(MEMBER_IDS) })),
+});
+export type PreviewOrder = InferReadonly<typeof PREVIEW_ORDER>;
 
 export const EXAMPLES_MAX = 3;
 
-export interface PreviewOrder extends BackupState {
-  /** Set to compare the backup with the machine's own data. `member` is set while the member runs. */
-  readonly present?: { readonly member?: MemberIds | undefined } | undefined;
-}
+const KEY_GROUP = v.object({
+  count: COUNT,
+  /** The first few keys, decoded as UTF-8 and shortened. */
+  examples: defineList(NAME, EXAMPLES_MAX),
+  /** The size of the keys and their values. */
+  bytes: COUNT,
+});
+export type KeyGroup = InferReadonly<typeof KEY_GROUP>;
+
+const KEY_COUNT = v.omit(KEY_GROUP, ["bytes"]);
 
 /** How the present data differs from a backup. */
-export interface Differences {
+const DIFFERENCES = v.object({
   /** The backup's keys with a lease that are gone now, or have another lease. */
-  readonly releasedKeys: Omit<KeyGroup, "bytes">;
+  releasedKeys: KEY_COUNT,
   /** Such as `user app` and `role reader`. */
-  readonly changedUsers: Omit<KeyGroup, "bytes">;
-  readonly usersEnabled: { readonly now: boolean; readonly inBackup: boolean };
-}
+  changedUsers: KEY_COUNT,
+  usersEnabled: v.object({ now: v.boolean(), inBackup: v.boolean() }),
+});
+export type Differences = InferReadonly<typeof DIFFERENCES>;
 
-export interface LeaseSummary {
+export const LEASE_SUMMARY = v.object({
   /** The applications' keys that have a lease, such as locks. */
-  readonly leasedKeys: Omit<KeyGroup, "bytes">;
+  leasedKeys: KEY_COUNT,
   /** The number of leases whose TTL is in none of the backups, and so has been guessed. */
-  readonly guessedLeases: number;
+  guessedLeases: COUNT,
   /** Undefined if the present data was not asked for, or cannot be read at the moment. */
-  readonly differences?: Differences | undefined;
-}
+  differences: v.optional(DIFFERENCES),
+});
+export type LeaseSummary = InferReadonly<typeof LEASE_SUMMARY>;
 
 /** Announces guessed TTLs, in a sentence without its full stop. */
 export function explainGuesses(guessedLeases: number): string {
@@ -72,22 +84,29 @@ export const KEY_STATES = [
   "oversized",
 ] as const;
 export type KeyState = (typeof KEY_STATES)[number];
-export type KeySummary = Readonly<Record<KeyState, KeyGroup>>;
+
+export const KEY_SUMMARY = v.object(v.entriesFromList(KEY_STATES, KEY_GROUP));
+export type KeySummary = InferReadonly<typeof KEY_SUMMARY>;
 
 /**
  * One step of the restore of a prefix. `compare` and `write` only work for a few seconds, and the command repeats them
  * until they are done. It can therefore show their progress, and nothing goes on without it.
  */
-export type PrefixStep =
-  | { readonly type: "fetch"; readonly backup: BackupState; readonly prefix: string }
-  | { readonly type: "compare"; readonly member: MemberIds }
-  | { readonly type: "write"; readonly member: MemberIds; readonly overwrites: boolean };
+const PREFIX_STEP = v.variant("type", [
+  v.object({ type: v.literal("fetch"), backup: BACKUP_STATE, prefix: v.pipe(v.string(), v.nonEmpty()) }),
+  v.object({ type: v.literal("compare"), member: MEMBER_IDS }),
+  v.object({ type: v.literal("write"), member: MEMBER_IDS, overwrites: v.boolean() }),
+]);
+export type PrefixStep = InferReadonly<typeof PREFIX_STEP>;
 
-export interface PrefixOrder {
+export const PREFIX_ORDER = v.object({
   /** 32 random hex digits, which are the same for all steps of one restore. */
-  readonly id: string;
-  readonly step: PrefixStep;
-}
+  id: ATTEMPT_ID,
+  step: PREFIX_STEP,
+});
+export type PrefixOrder = InferReadonly<typeof PREFIX_ORDER>;
+
+export const PREFIX_ID = v.pick(PREFIX_ORDER, ["id"]);
 
 /** Returns the states of the keys that a restore writes. */
 export function listWrittenStates(overwrites: boolean): readonly KeyState[] {

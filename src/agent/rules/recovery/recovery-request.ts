@@ -1,40 +1,121 @@
 /** The options of `quorate recover` and `quorate restore`, and the order that the chosen machine receives. Pure. */
+
+import * as v from "valibot";
 import { formatTime } from "#lib/format-time.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import type { Reach } from "../backups/pieces.ts";
-import type { Contact } from "../contact.ts";
-import type { ClusterMembers } from "../machine-status.ts";
+import type { InferReadonly } from "#lib/schema.ts";
+import { CONTACT } from "../contact.ts";
+import { CLUSTER } from "../machine-status.ts";
+import {
+  ASIDE_FOLDER,
+  ATTEMPT_ID,
+  BACKUP_NAME,
+  CAPPED_GENERATION,
+  COUNT,
+  defineList,
+  definePattern,
+  GENERATION,
+  ID,
+  IDS,
+  KEY,
+  NAME,
+  SIZE,
+  TIME,
+} from "../schemas.ts";
 
 export const USERS_FLAG = "--users-from-backup";
 export const LEASES_FLAG = "--leases-from-backup";
 
-export interface RecoveryRequest {
-  /** The names or IDs of the members that the operator has declared gone. */
-  readonly gone: readonly string[];
-  /** `NAME` or `NAME/aside-…`: the data to recover from, instead of the newest. */
-  readonly from?: string | undefined;
-  /** Set for a restore. See `RestoreTarget` for both. */
-  readonly time?: RestoreTarget["time"] | undefined;
-  readonly revision?: number | undefined;
-  /** Where a restore finds its backups, if they are not the cluster's own in `--backup-to`. */
-  readonly origin?: BackupOrigin | undefined;
-  /** Restores without backing up the present state first. */
-  readonly skipsBackup?: boolean | undefined;
-  /** These two give a restore the backup's users and leases, whatever the cluster has now. */
-  readonly usersFromBackup?: boolean | undefined;
-  readonly leasesFromBackup?: boolean | undefined;
-  /** Overrides the token's size. */
-  readonly size?: number | undefined;
-  /** The token's last report. It can make a plan more careful, but never chooses the data. */
-  readonly report?: ReportHint | undefined;
-}
-
 /** The state to go back to. */
-export interface RestoreTarget {
+export const RESTORE_TARGET = v.object({
   /** In milliseconds since 1970. It is "latest" if `revision` is set, because a request without a time is a recovery. */
-  readonly time: number | "latest";
-  readonly revision?: number | undefined;
-}
+  time: v.union([TIME, v.literal("latest")]),
+  revision: v.optional(COUNT),
+});
+export type RestoreTarget = InferReadonly<typeof RESTORE_TARGET>;
+
+export const BACKUP_ORIGIN = v.object({
+  /** A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. The default is each machine's `--backup-to`. */
+  location: v.optional(NAME),
+  /** Another cluster's keys for its backups, in hex. Its secret stays with the operator. */
+  keys: v.optional(v.object({ token: definePattern(/^[0-9a-f]{48}$/), name: KEY, content: KEY })),
+});
+export type BackupOrigin = InferReadonly<typeof BACKUP_ORIGIN>;
+
+const REPORT_HINT = v.object({
+  ...CLUSTER.entries,
+  generation: CAPPED_GENERATION,
+  size: SIZE,
+  replaces: v.optional(IDS),
+});
+export type ReportHint = InferReadonly<typeof REPORT_HINT>;
+
+const RECOVERY_REQUEST = v.object({
+  /** The names or IDs of the members that the operator has declared gone. */
+  gone: defineList(NAME),
+  /** `NAME` or `NAME/aside-…`: the data to recover from, instead of the newest. */
+  from: v.optional(NAME),
+  /** Set for a restore. See `RestoreTarget` for both. */
+  time: v.optional(RESTORE_TARGET.entries.time),
+  revision: v.optional(COUNT),
+  /** Where a restore finds its backups, if they are not the cluster's own in `--backup-to`. */
+  origin: v.optional(BACKUP_ORIGIN),
+  /** Restores without backing up the present state first. */
+  skipsBackup: v.optional(v.boolean()),
+  /** These two give a restore the backup's users and leases, whatever the cluster has now. */
+  usersFromBackup: v.optional(v.boolean()),
+  leasesFromBackup: v.optional(v.boolean()),
+  /** Overrides the token's size. */
+  size: v.optional(SIZE),
+  /** The token's last report. It can make a plan more careful, but never chooses the data. */
+  report: v.optional(REPORT_HINT),
+});
+export type RecoveryRequest = InferReadonly<typeof RECOVERY_REQUEST>;
+
+/** Names data on one machine. With neither `folder` nor `backup`, it is the member's current data. */
+const SOURCE_ID = v.object({
+  instance: ID,
+  folder: v.optional(ASIDE_FOLDER),
+  backup: v.optional(BACKUP_NAME),
+});
+export type SourceId = InferReadonly<typeof SOURCE_ID>;
+
+/** The last revision to apply, and the size of the pieces up to there. */
+export const APPLIED_PIECES = v.object({ revision: COUNT, bytes: COUNT });
+export type AppliedPieces = InferReadonly<typeof APPLIED_PIECES>;
+
+/** How a restore uses the chosen machine's present data. */
+const CARRYOVER = v.object({
+  /**
+   * Whose users and roles the new cluster gets. The present ones only count if they are enabled, and with `fallback`
+   * only if the backup's are not.
+   */
+  users: v.picklist(["present", "fallback", "backup"]),
+  /** Whether a key with a lease only comes back if it has that same lease now. */
+  checksLeases: v.boolean(),
+});
+export type Carryover = InferReadonly<typeof CARRYOVER>;
+
+/** The plan that the operator has accepted. The chosen machine plans again, and stops if it comes to another result. */
+export const RECOVERY_ORDER = v.object({
+  /** The attempt's ID. */
+  id: ATTEMPT_ID,
+  generation: GENERATION,
+  request: RECOVERY_REQUEST,
+  source: SOURCE_ID,
+  /** The time of the backup that a restore has chosen, in milliseconds since 1970. */
+  backupTime: v.optional(TIME),
+  /** Set if pieces are applied to the backup. */
+  reach: v.optional(APPLIED_PIECES),
+  carryover: v.optional(CARRYOVER),
+  /** Whether the plan has promised that nothing is lost. */
+  isLossless: v.boolean(),
+  /** The IDs of all clusters that the plan knew. */
+  replaces: IDS,
+  /** The machines to freeze, including the chosen one. */
+  machines: defineList(v.object({ ...CONTACT.entries, instance: ID })),
+});
+export type RecoveryOrder = InferReadonly<typeof RECOVERY_ORDER>;
 
 /** Returns the target of a restore, or undefined for a recovery. */
 export function getTarget({
@@ -42,60 +123,6 @@ export function getTarget({
   revision,
 }: Pick<RecoveryRequest, "time" | "revision">): RestoreTarget | undefined {
   return time === undefined ? undefined : { time, revision };
-}
-
-export interface BackupOrigin {
-  /** A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. The default is each machine's `--backup-to`. */
-  readonly location?: string | undefined;
-  /** Another cluster's keys for its backups, in hex. Its secret stays with the operator. */
-  readonly keys?: { readonly token: string; readonly name: string; readonly content: string } | undefined;
-}
-
-export interface ReportHint extends ClusterMembers {
-  readonly generation: number;
-  readonly size: number;
-  readonly replaces?: readonly string[] | undefined;
-}
-
-/** Names data on one machine. With neither `folder` nor `backup`, it is the member's current data. */
-export interface SourceId {
-  readonly instance: string;
-  readonly folder?: string | undefined;
-  readonly backup?: string | undefined;
-}
-
-/** The last revision to apply, and the size of the pieces up to there. */
-export type AppliedPieces = Pick<Reach, "revision" | "bytes">;
-
-/** How a restore uses the chosen machine's present data. */
-export interface Carryover {
-  /**
-   * Whose users and roles the new cluster gets. The present ones only count if they are enabled, and with `fallback`
-   * only if the backup's are not.
-   */
-  readonly users: "present" | "fallback" | "backup";
-  /** Whether a key with a lease only comes back if it has that same lease now. */
-  readonly checksLeases: boolean;
-}
-
-/** The plan that the operator has accepted. The chosen machine plans again, and stops if it comes to another result. */
-export interface RecoveryOrder {
-  /** The attempt's ID. */
-  readonly id: string;
-  readonly generation: number;
-  readonly request: RecoveryRequest;
-  readonly source: SourceId;
-  /** The time of the backup that a restore has chosen, in milliseconds since 1970. */
-  readonly backupTime?: number | undefined;
-  /** Set if pieces are applied to the backup. */
-  readonly reach?: AppliedPieces | undefined;
-  readonly carryover?: Carryover | undefined;
-  /** Whether the plan has promised that nothing is lost. */
-  readonly isLossless: boolean;
-  /** The IDs of all clusters that the plan knew. */
-  readonly replaces: readonly string[];
-  /** The machines to freeze, including the chosen one. */
-  readonly machines: readonly (Contact & { readonly instance: string })[];
 }
 
 /** Formats the command line of a request. Two requests with the same text select the same data. */

@@ -1,12 +1,16 @@
 /** One value of each message at the agent's port, with every optional field. */
 
-import type { InspectionQuery } from "#agent/rules/agent-api.ts";
-import type { AgentState, Greeting } from "#agent/rules/agent-state.ts";
+import { INSPECTION_QUERY, type InspectionQuery, RESTART_ORDER } from "#agent/rules/agent-api.ts";
+import {
+  AGENT_STATE,
+  type AgentState,
+  GREETING as GREETING_SCHEMA,
+  type Greeting,
+} from "#agent/rules/agent-state.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
-import type { DataStatus, MachineStatus } from "#agent/rules/machine-status.ts";
-import type { Attempt } from "#agent/rules/recovery/attempt.ts";
-import type { RecoveryOrder } from "#agent/rules/recovery/recovery-request.ts";
-import * as schemas from "#agent/rules/schemas.ts";
+import { type DataStatus, MACHINE_STATUS, type MachineStatus } from "#agent/rules/machine-status.ts";
+import { ATTEMPT as ATTEMPT_SCHEMA, type Attempt } from "#agent/rules/recovery/attempt.ts";
+import { RECOVERY_ORDER, type RecoveryOrder } from "#agent/rules/recovery/recovery-request.ts";
 import type { Schema } from "#lib/schema.ts";
 
 const id = "a".repeat(32);
@@ -144,11 +148,11 @@ export const STATUS: MachineStatus = {
 };
 
 export const SAMPLES: readonly { name: string; schema: Schema<unknown>; value: object }[] = [
-  { name: "status", schema: schemas.MACHINE_STATUS, value: STATUS },
-  { name: "state", schema: schemas.AGENT_STATE, value: STATE },
-  { name: "greeting", schema: schemas.GREETING, value: GREETING },
-  { name: "attempt", schema: schemas.ATTEMPT, value: ATTEMPT },
-  { name: "order", schema: schemas.RECOVERY_ORDER, value: ORDER },
-  { name: "restart", schema: schemas.RESTART_ORDER, value: { run: `${instance}.1`, force: false } },
-  { name: "query", schema: schemas.INSPECTION_QUERY, value: QUERY },
+  { name: "status", schema: MACHINE_STATUS, value: STATUS },
+  { name: "state", schema: AGENT_STATE, value: STATE },
+  { name: "greeting", schema: GREETING_SCHEMA, value: GREETING },
+  { name: "attempt", schema: ATTEMPT_SCHEMA, value: ATTEMPT },
+  { name: "order", schema: RECOVERY_ORDER, value: ORDER },
+  { name: "restart", schema: RESTART_ORDER, value: { run: `${instance}.1`, force: false } },
+  { name: "query", schema: INSPECTION_QUERY, value: QUERY },
 ];

@@ -1,7 +1,8 @@
 import * as v from "valibot";
 import { expect, it } from "vitest";
-import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import { AGENT_STATE, MACHINE_STATUS, RECOVERY_ORDER } from "#agent/rules/schemas.ts";
+import { AGENT_STATE, EMPTY_STATE } from "#agent/rules/agent-state.ts";
+import { MACHINE_STATUS } from "#agent/rules/machine-status.ts";
+import { RECOVERY_ORDER } from "#agent/rules/recovery/recovery-request.ts";
 import { ORDER, SAMPLES, STATE, STATUS } from "../api/samples.ts";
 
 it.for(SAMPLES)(
