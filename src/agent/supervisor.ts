@@ -7,7 +7,7 @@ import { setMaxListeners } from "node:events";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
-import { isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
+import { ignoreExpected, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Machine, MemberProcess } from "./machine.ts";
 import { callBack } from "./membership/call-back.ts";
@@ -488,8 +488,4 @@ export class Supervisor implements AgentApi {
     this.#reviewStep();
     return this.#backOff(failed, signal);
   }
-}
-
-function ignoreExpected(error: unknown): void {
-  if (!isExpectedError(error)) throw error;
 }

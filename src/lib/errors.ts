@@ -79,6 +79,11 @@ export function isExpectedError(error: unknown): error is RefusedError | Environ
   return error instanceof RefusedError || error instanceof EnvironmentError;
 }
 
+/** A handler for `catch` that turns an expected error into undefined, and throws any other again. */
+export function ignoreExpected(error: unknown): undefined {
+  if (!isExpectedError(error)) throw error;
+}
+
 /**
  * Whether a caught value is an Error. `instanceof` is not enough under Jest, which gives a test its own `Error` class
  * while Node's modules keep throwing the original one.

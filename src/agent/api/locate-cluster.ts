@@ -6,7 +6,7 @@ import { listVoters } from "#discovery-api/signed/members.ts";
 import type { Report } from "#discovery-api/signed/messages.ts";
 import type { Protection } from "#discovery-api/signed/protection.ts";
 import { isSecure } from "#etcd-api/peers/member.ts";
-import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
+import { EnvironmentError, ignoreExpected, RefusedError, toProblem } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { type Contact, listAgentAddresses } from "../rules/contact.ts";
 import { chooseCluster } from "../rules/health/cluster-status.ts";
@@ -97,13 +97,8 @@ function describeMachine(machine: MachineStatus | undefined): LocatedCluster | u
 async function queryLocalAgent({ agents, signal }: ClusterSearch): Promise<readonly MachineStatus[]> {
   const path = agents.local?.socketPath;
   if (path === undefined) return [];
-  try {
-    const status = await agents.network.connect(path, signal).status();
-    return isServing(status.member) ? [status] : [];
-  } catch (error) {
-    if (!isExpectedError(error)) throw error;
-    return [];
-  }
+  const status = await agents.network.connect(path, signal).status().catch(ignoreExpected);
+  return status !== undefined && isServing(status.member) ? [status] : [];
 }
 
 function explainAbsence(

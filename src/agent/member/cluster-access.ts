@@ -92,3 +92,21 @@ export function openMember(
   const identity = { clusterId: toNumericId(clusterId), memberId: toNumericId(memberId) };
   return new MemberConnection(url, { ...access, identity });
 }
+
+/** Verifies a new connection. It is closed if that fails, or if `signal` aborts meanwhile. */
+export async function verifyOrClose(
+  connection: MemberConnection,
+  signal?: AbortSignal,
+): Promise<MemberConnection> {
+  const close = (): void => connection.close();
+  signal?.addEventListener("abort", close);
+  try {
+    await connection.verify();
+    return connection;
+  } catch (error) {
+    close();
+    throw error;
+  } finally {
+    signal?.removeEventListener("abort", close);
+  }
+}

@@ -12,7 +12,7 @@ import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { findCertificateFaults } from "#net/pki/certificate-faults.ts";
 import type { MemberIds, MemberStatus } from "../rules/machine-status.ts";
 import { explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
-import { classifyClientFailure, openClusterAccess, openMember } from "./cluster-access.ts";
+import { classifyClientFailure, openClusterAccess, openMember, verifyOrClose } from "./cluster-access.ts";
 import type { AgentSettings, MemberSettings } from "./settings/agent-settings.ts";
 
 /**
@@ -42,21 +42,15 @@ export function createOwnConnector(
     // The connection checks the identity, because an advertised URL may lead to another member, or even to another
     // cluster.
     const connection = openMember(url, { ...access, responseBytesMax }, identity);
-    const close = (): void => connection.close();
-    signal.addEventListener("abort", close);
     try {
-      await connection.verify();
-      return connection;
+      return await verifyOrClose(connection, signal);
     } catch (error) {
-      close();
       const cause = connection.explain(error, true);
       const code = cause.is("learnerUnsupported") ? "learner_not_ready" : "cluster_unavailable";
       const invalid = findInvalidCertificate(settings);
       const { advice } = invalid ?? explainAccessFailure([classifyClientFailure(cause, url)]);
       const reason = invalid?.problem ?? cause.message;
       throw new EnvironmentError(code, `cannot read the members from ${url}: ${reason}`, { advice, cause });
-    } finally {
-      signal.removeEventListener("abort", close);
     }
   };
 }

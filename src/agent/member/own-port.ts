@@ -1,6 +1,5 @@
 /** Sends requests to the client port or the peer port of this machine's member, and never to another machine. */
 
-import { networkInterfaces } from "node:os";
 import { isSecure } from "#etcd-api/peers/member.ts";
 import { type EnvironmentError, getErrorCode, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
@@ -12,6 +11,7 @@ import { ConnectionPool } from "#net/client/http-request.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import type { KeyPairFiles } from "#net/pki/key-pair.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
+import { readInterfaces } from "./settings/find-address.ts";
 
 /** A connection is kept for this long, because a TLS handshake costs more than the request. */
 const IDLE_MS = 30_000;
@@ -121,11 +121,6 @@ function toLocalUrls(
 }
 
 function listExternalAddresses(): readonly string[] {
-  try {
-    const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-    return all.filter(({ internal, scopeid }) => !internal && !scopeid).map(({ address }) => address);
-  } catch {
-    // A sandbox may deny the netlink socket.
-    return [];
-  }
+  const all = Object.values(readInterfaces()).flatMap((addresses) => addresses ?? []);
+  return all.filter(({ internal, scopeid }) => !internal && !scopeid).map(({ address }) => address);
 }

@@ -95,12 +95,7 @@ export class EtcdCluster implements OpenCluster {
   }
 
   async remove(id: string, timeoutMs: number): Promise<void> {
-    await this.#surveyedLink.call(
-      `cannot remove member ${id}`,
-      Cluster.method.memberRemove,
-      { ID: toNumericId(id) },
-      timeoutMs,
-    );
+    await this.#surveyedLink.remove(id, timeoutMs);
   }
 
   async promote(id: string, timeoutMs: number): Promise<void> {

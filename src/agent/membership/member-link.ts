@@ -54,6 +54,11 @@ export class MemberLink {
     return withClusterErrors(problem, this.#call(method, request, { timeoutMs }));
   }
 
+  async remove(id: string, timeoutMs: number): Promise<void> {
+    const problem = `cannot remove member ${id}`;
+    await this.call(problem, Cluster.method.memberRemove, { ID: toNumericId(id) }, timeoutMs);
+  }
+
   /**
    * Reads the join record, the members and the status. etcd 3.4 has no linearizable member list, so the record comes
    * first: after a linearizable read, the same member's list is up to date.

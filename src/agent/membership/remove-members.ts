@@ -5,7 +5,7 @@ import { formatMemberLabel, listVoters } from "#discovery-api/signed/members.ts"
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import type { OperatorAccess } from "#etcd-api/client/member-credentials.ts";
-import { Cluster, Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { toNumericId } from "#etcd-api/proto/member-id.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { must } from "#lib/assert.ts";
@@ -171,12 +171,7 @@ export class LeaderCluster implements ShrinkingCluster {
   }
 
   async remove(id: string, timeoutMs: number): Promise<void> {
-    const call = this.link.call(
-      `cannot remove member ${id}`,
-      Cluster.method.memberRemove,
-      { ID: toNumericId(id) },
-      timeoutMs,
-    );
+    const call = this.link.remove(id, timeoutMs);
     await this.#stuck.watch(call, this.link.describeLeadership(this.#members, this.#answering, id));
   }
 

@@ -130,7 +130,7 @@ export class Restart {
 }
 
 /** Turns an unavailable cluster into `false`, because it gives no evidence either way. Rethrows all other errors. */
-function ignoreUnavailable(error: unknown): false {
+export function ignoreUnavailable(error: unknown): false {
   if (error instanceof EnvironmentError) return false;
   throw error;
 }

@@ -13,7 +13,7 @@ import { toNumericId, withHexId } from "#etcd-api/proto/member-id.ts";
 import { EnvironmentError, formatProblem, RefusedError } from "#lib/errors.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
 import type { ClusterLocation } from "../machine.ts";
-import { openClusterAccess, openMember } from "../member/cluster-access.ts";
+import { openClusterAccess, openMember, verifyOrClose } from "../member/cluster-access.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import { toMember } from "../member/read-cluster.ts";
 import { type RelayRoute, relayMessages } from "../member/relay-messages.ts";
@@ -301,16 +301,10 @@ async function connect(
   const { access, clusterId } = search;
   for (const url of clientUrls.filter(access.allowsClient)) {
     const connection = openMember(url, access, { clusterId, memberId });
-    const close = (): void => connection.close();
-    signal.addEventListener("abort", close);
     try {
-      await connection.verify();
-      return connection;
+      return await verifyOrClose(connection, signal);
     } catch {
-      close();
       signal.throwIfAborted();
-    } finally {
-      signal.removeEventListener("abort", close);
     }
   }
   return verifyMember(search);

@@ -15,7 +15,12 @@ import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
-import { type ClusterAccess, classifyClientFailure, openMember } from "../member/cluster-access.ts";
+import {
+  type ClusterAccess,
+  classifyClientFailure,
+  openMember,
+  verifyOrClose,
+} from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
 import { isLocalUrl } from "../rules/contact.ts";
 import { type AccessFailure, explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
@@ -67,10 +72,8 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
       }
       const connection = openMember(url, access, { clusterId, memberId });
       try {
-        await connection.verify();
-        return connection;
+        return await verifyOrClose(connection);
       } catch (error) {
-        connection.close();
         const failure = classifyClientFailure(error, url);
         // The member has the right settings if it has advertised one of the machines' addresses. It has swapped addresses
         // since then, and its peer URL may already be the new one.

@@ -11,8 +11,7 @@ import { parseTemporaryName, writeFileDurably } from "#lib/files/write-file.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
 import type { ValidityPeriod } from "#net/pki/certificate.ts";
-import { parsePemCertificates } from "#net/pki/key-pair.ts";
-import { readCertificateFile } from "#net/pki/reloading.ts";
+import { readCertificates } from "#net/pki/key-pair.ts";
 import { getTlsPaths } from "../member/data/data-location.ts";
 import type { MemberSettings } from "../member/settings/agent-settings.ts";
 import { listLocalAddresses } from "../member/settings/find-address.ts";
@@ -48,9 +47,7 @@ export class CertificateFiles {
     try {
       return SIDES.filter((side) => this.#sides[side]).every((side) => {
         const path = paths[`${side}Ca`];
-        return new DerivedAuthority(key, `${side} CA`).matches(
-          parsePemCertificates(path, readCertificateFile(path)),
-        );
+        return new DerivedAuthority(key, `${side} CA`).matches(readCertificates(path));
       });
     } catch (error) {
       if (!isExpectedError(error)) throw error;

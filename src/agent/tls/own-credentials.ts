@@ -4,8 +4,7 @@ import { resolve } from "node:path";
 import type { MemberCredentials } from "#etcd-api/client/member-credentials.ts";
 import type { TlsFlags } from "#etcd-core/config/node-config.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import { isSignedBy, type KeyPairFiles, parsePemCertificates } from "#net/pki/key-pair.ts";
-import { readCertificateFile } from "#net/pki/reloading.ts";
+import { isSignedBy, type KeyPairFiles, readCertificates } from "#net/pki/key-pair.ts";
 import type { MemberSettings } from "../member/settings/agent-settings.ts";
 import type { JoinCommand } from "../member/settings/read-join-command.ts";
 
@@ -68,7 +67,7 @@ function isForClients(certFile: string): boolean {
 
 function readChain(file: string): readonly X509Certificate[] {
   try {
-    return file === "" ? [] : parsePemCertificates(file, readCertificateFile(file));
+    return file === "" ? [] : readCertificates(file);
   } catch (error) {
     // Ignore an unusable file, because the member will report it when it starts.
     if (!isExpectedError(error)) throw error;

@@ -3,7 +3,7 @@
 import { sharesUrl } from "#discovery-api/signed/members.ts";
 import { ANNOUNCEMENT_TTL_MS } from "#discovery-api/signed/messages.ts";
 import { toReportedText } from "#discovery-api/signed/parse-message.ts";
-import { isExpectedError } from "#lib/errors.ts";
+import { ignoreExpected } from "#lib/errors.ts";
 import type { Clock } from "../machine.ts";
 import type { AnnouncementContent } from "../rules/choose-announcement.ts";
 import { type Contact, toContact } from "../rules/contact.ts";
@@ -39,17 +39,10 @@ export class Announcer {
     const pauseMs = isShown ? RENEW_MS : changePauseMs;
     if (this.#clock.now() - this.#last.atMs < Math.max(pauseMs, this.#token.retryAfterMs)) return;
     this.#last = { kind, atMs: this.#clock.now() };
-    try {
-      await this.#token.post({
-        purpose: "announcement",
-        time: this.#clock.date(),
-        ...toContact(self),
-        kind,
-        reason,
-      });
-    } catch (error) {
-      // Ignore expected errors, because the join or the reporter already logs a failing service.
-      if (!isExpectedError(error)) throw error;
-    }
+    const time = this.#clock.date();
+    // Ignore expected errors, because the join or the reporter already logs a failing service.
+    await this.#token
+      .post({ purpose: "announcement", time, ...toContact(self), kind, reason })
+      .catch(ignoreExpected);
   }
 }

@@ -4,7 +4,7 @@ import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
 import type { Announcement } from "#discovery-api/signed/messages.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
-import { isExpectedError } from "#lib/errors.ts";
+import { ignoreExpected } from "#lib/errors.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import type { Contact } from "../rules/contact.ts";
 import type { ReportMemory } from "./report-memory.ts";
@@ -100,11 +100,7 @@ export class TokenReader implements SignedTokenCalls {
   /** Reads the token unless any caller has just done so. A failure is ignored, because the token is only a hint. */
   async refresh(maxAgeMs: number): Promise<void> {
     if (this.#now() - this.#askedAtMs < Math.max(maxAgeMs, this.retryAfterMs)) return;
-    try {
-      await this.read();
-    } catch (error) {
-      if (!isExpectedError(error)) throw error;
-    }
+    await this.read().catch(ignoreExpected);
   }
 
   post(message: Parameters<SignedTokenCalls["post"]>[0]): Promise<VerifiedState> {

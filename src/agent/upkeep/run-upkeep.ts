@@ -10,7 +10,6 @@ import { hasMoved } from "#discovery-api/signed/members.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import {
-  EnvironmentError,
   formatProblem,
   getErrorMessage,
   isExpectedError,
@@ -23,6 +22,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import type { Clock, ClusterLocation } from "../machine.ts";
 import { createLearnerProbe } from "../membership/call-back.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
+import { ignoreUnavailable } from "../membership/restart.ts";
 import { HealthWatch } from "../rules/health/health-watch.ts";
 import { hasLeader, type MemberIds, type MemberStatus } from "../rules/machine-status.ts";
 import { isMovedLearner } from "../rules/membership/decide-restart.ts";
@@ -417,8 +417,4 @@ async function removeStalledLearners(
       while ((await awaitTurn()) !== undefined);
     });
   }
-}
-
-function ignoreUnavailable(error: unknown): void {
-  if (!(error instanceof EnvironmentError)) throw error;
 }

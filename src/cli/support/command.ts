@@ -82,6 +82,11 @@ export function printNote(message: string): void {
   process.stderr.write(`quorate: ${message.split("\n").map(toPrintable).join("\n  ")}\n`);
 }
 
+/** Prints a line that may contain text from another machine. */
+export function printLine(line: string): void {
+  process.stdout.write(`${toPrintable(line)}\n`);
+}
+
 /**
  * Makes the output so far durable if the shell has redirected it to a file. Call it after printing something that
  * cannot be shown again, or that a service will need at the next boot.

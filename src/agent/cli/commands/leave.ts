@@ -4,11 +4,10 @@ import { locateCluster } from "#agent/api/locate-cluster.ts";
 import { readStateFile } from "#agent/member/data/state-file.ts";
 import { leaveCluster } from "#agent/membership/remove-members.ts";
 import type { RememberedMember } from "#agent/rules/agent-state.ts";
-import { defineCommand, printNote } from "#cli/support/command.ts";
+import { defineCommand, printLine, printNote } from "#cli/support/command.ts";
 import { formatMemberLabel } from "#discovery-api/signed/members.ts";
 import { isExpectedError, UsageError } from "#lib/errors.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
-import { toPrintable } from "#lib/terminal/printable.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
 import { openRemoval } from "../support/open-removal.ts";
 import { createDeadline, defineRemovalFlags } from "../support/removal-flags.ts";
@@ -81,7 +80,7 @@ export const leave = defineCommand({
     const others = await leaveCluster(removal, search, { name, isOwn, force: values.force });
     if (others !== undefined) {
       const line = `${name} is not a member any more; the cluster has ${others.map(formatMemberLabel).toSorted().join(", ")}`;
-      process.stdout.write(`${toPrintable(line)}\n`);
+      printLine(line);
     }
     return 0;
   },

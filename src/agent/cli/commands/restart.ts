@@ -3,11 +3,10 @@
 import { setMaxListeners } from "node:events";
 import { createAbortableClock } from "#agent/system/abort.ts";
 import { restartCluster } from "#agent/upkeep/restart-cluster.ts";
-import { defineCommand } from "#cli/support/command.ts";
+import { defineCommand, printLine } from "#cli/support/command.ts";
 import { rejectEmpty } from "#discovery-api/signed/secret-flags.ts";
 import { boolean, duration, text, withoutVariable } from "#lib/flags/flags.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
-import { toPrintable } from "#lib/terminal/printable.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
 import { confirmPlan } from "../support/prompt.ts";
 import { readAllHints } from "../support/survey-agents.ts";
@@ -74,7 +73,7 @@ export const restart = defineCommand({
         readHints: () => readAllHints(agents),
         timeoutMs: values.timeout,
         minReadyMs: values.minReady,
-        print: (line) => void process.stdout.write(`${toPrintable(line)}\n`),
+        print: printLine,
         confirmPlan: () => (values.yes ? Promise.resolve() : confirmPlan("not_restarted")),
         random: Math.random,
       },

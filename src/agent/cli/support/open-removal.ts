@@ -5,11 +5,10 @@ import { listClientUrls } from "#agent/api/locate-cluster.ts";
 import { explainCertificates, openMemberAccess } from "#agent/api/operator-access.ts";
 import { LeaderCluster, type Removal } from "#agent/membership/remove-members.ts";
 import { createAbortableClock } from "#agent/system/abort.ts";
-import { printNote } from "#cli/support/command.ts";
+import { printLine, printNote } from "#cli/support/command.ts";
 import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import { type MemberCredentials, openOperatorAccess } from "#etcd-api/client/member-credentials.ts";
 import { isSecure } from "#etcd-api/peers/member.ts";
-import { toPrintable } from "#lib/terminal/printable.ts";
 
 /** Opens the access to the members. @throws UsageError, or EnvironmentError for an unusable file. */
 export async function openRemoval(
@@ -26,7 +25,7 @@ export async function openRemoval(
     certificateAdvice: explainCertificates(access),
     timeoutMs: values.timeout,
     clock: createAbortableClock(target.signal),
-    print: (line) => void process.stdout.write(`${toPrintable(line)}\n`),
+    print: printLine,
     note: printNote,
   };
 }

@@ -6,7 +6,7 @@ import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import { type PrefixIo, type PrefixRequest, restorePrefix } from "#agent/recovery/restore-prefix.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";
 import { createAbortableClock } from "#agent/system/abort.ts";
-import { printNote } from "#cli/support/command.ts";
+import { printLine, printNote } from "#cli/support/command.ts";
 import { SERVICE_FLAGS, SETTING_FLAGS, toTokenSettings } from "#cli/support/service-flags.ts";
 import { endBySignal, STOP_SIGNALS, waitForStopSignal } from "#cli/support/stop-signal.ts";
 import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
@@ -22,7 +22,6 @@ import {
   withoutVariable,
 } from "#lib/flags/flags.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
-import { toPrintable } from "#lib/terminal/printable.ts";
 import { AGENT_FLAGS, type Agents, openAgents } from "./open-agents.ts";
 import { confirmPlan, promptUser } from "./prompt.ts";
 import { readAllHints } from "./survey-agents.ts";
@@ -131,7 +130,7 @@ function createIo(agents: Agents, { yes }: Values, signal: AbortSignal, declined
     clock: createAbortableClock(signal),
     readHints: () => readAllHints(agents),
     attemptId: randomBytes(16).toString("hex"),
-    print: (line) => void process.stdout.write(`${toPrintable(line)}\n`),
+    print: printLine,
     confirmPlan: () => (yes ? Promise.resolve() : confirmPlan(declinedCode)),
   };
 }

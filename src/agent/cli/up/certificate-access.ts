@@ -26,11 +26,11 @@ const FAILURE_PAUSE_MS = 100;
 export class CertificateAccess {
   /** Absolute paths. The certificate is that of etcd's user `root`, so it also works once users are enabled. */
   readonly files: Readonly<Record<"caFile" | "certFile" | "keyFile", string>>;
-  readonly #folder: ClusterFolder;
+  protected readonly folder: ClusterFolder;
   #tls: ClientTls | undefined;
 
   constructor(folder: ClusterFolder) {
-    this.#folder = folder;
+    this.folder = folder;
     this.files = {
       caFile: resolve(folder.locate("ca.pem")),
       certFile: resolve(folder.locate("cert.pem")),
@@ -43,7 +43,7 @@ export class CertificateAccess {
    * @throws EnvironmentError folder
    */
   async writeClientFiles(authority: DerivedAuthority, plan: Plan): Promise<void> {
-    const folder = this.#folder;
+    const folder = this.folder;
     const identity = await authority.issue({ commonName: "root", hosts: [], usages: ["client"] });
     folder.writeCredential("ca.pem", identity.ca);
     folder.writeCredential("cert.pem", identity.cert);

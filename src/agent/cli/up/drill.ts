@@ -81,14 +81,12 @@ const START_TIMEOUT_MS = 3_600_000;
 const LEASE_TTL_SECONDS = 365 * 86_400;
 
 export class Drill extends CertificateAccess {
-  readonly #folder: ClusterFolder;
   readonly #target: RestoreTarget;
   readonly #store: BackupStoreAccess;
   #backup: ListedBackup | undefined;
 
   constructor(folder: ClusterFolder, { target, location, key }: BackupSource) {
     super(folder);
-    this.#folder = folder;
     this.#target = target;
     this.#store = { location, keys: deriveBackupKeys(key) };
   }
@@ -107,8 +105,8 @@ export class Drill extends CertificateAccess {
   adaptOptions(options: LocalClusterOptions): LocalClusterOptions {
     // Without TLS, every user of this machine could read the decrypted keys through the ports.
     const tlsFlags = ["--", "--peer-"].flatMap((prefix) => [
-      `${prefix}cert-file=${resolve(this.#folder.locate("member.pem"))}`,
-      `${prefix}key-file=${resolve(this.#folder.locate("member-key.pem"))}`,
+      `${prefix}cert-file=${resolve(this.folder.locate("member.pem"))}`,
+      `${prefix}key-file=${resolve(this.folder.locate("member-key.pem"))}`,
       `${prefix}trusted-ca-file=${this.files.caFile}`,
       `${prefix}client-cert-auth`,
     ]);
@@ -135,7 +133,7 @@ export class Drill extends CertificateAccess {
     note(
       `opening the backup of ${formatTime(backup.time)}${describeChange(backup)}: ${describeReach(backup)}, which is ${age} old`,
     );
-    const file = resolve(this.#folder.path, "backup.db");
+    const file = resolve(this.folder.path, "backup.db");
     await this.#fetch(backup, file, signal);
     await this.#writeMembers(plan, file, signal);
     rmSync(file);
@@ -147,8 +145,8 @@ export class Drill extends CertificateAccess {
       hosts: ["127.0.0.1"],
       usages: ["server", "client"],
     });
-    this.#folder.writeCredential("member.pem", member.cert);
-    this.#folder.writeCredential("member-key.pem", member.key);
+    this.folder.writeCredential("member.pem", member.cert);
+    this.folder.writeCredential("member-key.pem", member.key);
     await this.writeClientFiles(authority, plan);
   }
 
@@ -198,10 +196,10 @@ export class Drill extends CertificateAccess {
 
   async #writeMembers(plan: Plan, path: string, signal: AbortSignal): Promise<void> {
     const urls = new Map(plan.members.map((member) => [member.name, [formatPeerUrl(plan, member)]]));
-    const founded = foundCluster(urls, this.#folder.path);
+    const founded = foundCluster(urls, this.folder.path);
     for (const { name } of plan.members) {
       signal.throwIfAborted();
-      const dataDir = this.#folder.getDataDir(name);
+      const dataDir = this.folder.getDataDir(name);
       try {
         await restoreMember({
           path,

@@ -15,13 +15,7 @@ import { CertificateAccess } from "./certificate-access.ts";
 import { Destroyer } from "./destroyer.ts";
 
 export class SignedAccess extends CertificateAccess implements LocalClusterAccess {
-  readonly #folder: ClusterFolder;
   #joinUrl = "";
-
-  constructor(folder: ClusterFolder) {
-    super(folder);
-    this.#folder = folder;
-  }
 
   /** Empty before `openToken`. */
   get joinUrl(): string {
@@ -34,7 +28,7 @@ export class SignedAccess extends CertificateAccess implements LocalClusterAcces
    * @throws EnvironmentError folder
    */
   async openToken(plan: Plan): Promise<string> {
-    const folder = this.#folder;
+    const folder = this.folder;
     if (plan.discoveryUrl === "") {
       const created = await new DiscoveryClient(formatServiceUrl(plan)).create({
         size: plan.size,
@@ -49,7 +43,7 @@ export class SignedAccess extends CertificateAccess implements LocalClusterAcces
   }
 
   createDestroyer(cluster: LocalCluster): Destroyer {
-    return new Destroyer(cluster, this, this.#folder);
+    return new Destroyer(cluster, this, this.folder);
   }
 
   override getVariables(plan: Plan): Environment {

@@ -193,7 +193,7 @@ async function connect(type: "udp4" | "udp6", host: string): Promise<string | un
   }
 }
 
-function readInterfaces(): ReturnType<typeof networkInterfaces> {
+export function readInterfaces(): ReturnType<typeof networkInterfaces> {
   try {
     return networkInterfaces();
   } catch {

@@ -1,6 +1,6 @@
 /** `quorate token sync`: looks at a cluster for a service that cannot, and tells the service what the members say. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { defineCommand, printNote } from "#cli/support/command.ts";
+import { defineCommand, printLine, printNote } from "#cli/support/command.ts";
 import { SERVICE_FLAGS } from "#cli/support/service-flags.ts";
 import type { SyncRequest, SyncResult } from "#discovery-api/messages/sync.ts";
 import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
@@ -11,7 +11,6 @@ import {
 } from "#etcd-api/client/member-credentials.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, duration, list, text, withoutVariable, withVariablePrefix } from "#lib/flags/flags.ts";
-import { toPrintable } from "#lib/terminal/printable.ts";
 import { chooseClient } from "./admin-client.ts";
 import { type Asked, askMembers } from "./ask-members.ts";
 
@@ -226,8 +225,4 @@ function listChanges(before: TokenStatus, after: TokenStatus): string[] {
     ...oldUrls.filter((url) => !urls.includes(url)).map((url) => `Client record removed: ${url}`),
     ...urls.filter((url) => !oldUrls.includes(url)).map((url) => `Client record added: ${url}`),
   ];
-}
-
-function printLine(line: string): void {
-  process.stdout.write(`${toPrintable(line)}\n`);
 }

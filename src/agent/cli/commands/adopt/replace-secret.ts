@@ -11,7 +11,7 @@ import { deletePredecessor, type Predecessor } from "#agent/token/adopt-cluster.
 import { formatSettings } from "#agent/token/report-cluster.ts";
 import { deriveBackupKeys } from "#backup/backup-format.ts";
 import { openStore } from "#backup/backup-store.ts";
-import { printNote } from "#cli/support/command.ts";
+import { printLine, printNote } from "#cli/support/command.ts";
 import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import { RefusedError, toProblem, UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
@@ -107,15 +107,15 @@ export async function finishRotation(values: AdoptValues): Promise<void> {
     const access = { location, keys: deriveBackupKeys(token.key) };
     const count = await (await openStore(access)).deletePrevious();
     await (await PieceStore.open(access)).deletePrevious();
-    print(`Deleted ${plural(count, "old backup")} in ${location}.`);
+    printLine(`Deleted ${plural(count, "old backup")} in ${location}.`);
   }
   const domain = await deletePredecessor(token, previousToken);
-  print(`The old token is deleted${domain === undefined ? "" : `, and the new one owns ${domain}`}.`);
+  printLine(`The old token is deleted${domain === undefined ? "" : `, and the new one owns ${domain}`}.`);
   if (location === "" && survey.machines.some(({ takesBackups }) => takesBackups))
-    print(
+    printLine(
       "The old secret still reads its backups. To delete them, run this again with --delete-backups DIR|URL.",
     );
-  print(
+  printLine(
     "If the secret has leaked, see what its holder may have left behind: quorate docs cluster/replace-secret after-a-leak",
   );
 }
@@ -138,8 +138,4 @@ function checkDone({ rotation, findings }: ClusterVerdict): void {
         advice: "run `quorate status`, and do what it says",
       },
     );
-}
-
-function print(line: string): void {
-  process.stdout.write(`${toPrintable(line)}\n`);
 }
