@@ -100,7 +100,7 @@ export default defineConfig({
         ...quick,
         exclude: [SLOW, ISOLATED, CONVENTIONS, ETCD_STORE_ONLY],
       }),
-      // The examples run as in a user's project: with Vite's loader, which also compiles `await using` for Node 22.
+      // The examples run as in a user's project: with Vite's loader.
       project("isolated", [ISOLATED, "examples/*.test.ts"], { ...programs, isolate: true, experimental: {} }),
       project("conventions", [CONVENTIONS], quick),
       project("slow", [SLOW], { ...programs, isolate: true, experimental: { viteModuleRunner: false } }),

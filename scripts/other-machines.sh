@@ -21,8 +21,6 @@ container() {
   umask 000
   environment+=(HOME=/nonexistent LC_ALL=C TZ=America/St_Johns NO_COLOR=1 TERM=dumb CI=true NODE_ENV=production)
   environment+=({HTTP,HTTPS,ALL}_PROXY="$dead_proxy" NODE_USE_ENV_PROXY=1)
-  # Node 22 would add a warning about that variable to the output of every command.
-  environment+=(NODE_OPTIONS=--disable-warning=UNDICI-EHPA)
 }
 
 # A developer's computer. Its loopback interface, /dev, TMPDIR and limit of open files are like those of macOS.

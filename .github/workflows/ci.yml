@@ -33,8 +33,8 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04]
-        # 22.21 is the oldest version in "engines". Under 18, `npm test` fetches a newer Node.
-        node: ["18", "22.21", "24", "26"]
+        # 26 is the oldest version in "engines". Under 18, `npm test` fetches a newer Node.
+        node: ["18", "26"]
         include:
           - { os: macos-15, node: "26" }
     runs-on: ${{ matrix.os }}

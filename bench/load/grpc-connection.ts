@@ -67,7 +67,7 @@ export class GrpcConnection {
     this.#socket = socket;
     this.#authority = authority;
     socket.setNoDelay(true);
-    socket.on("data", (chunk) => this.#read(chunk));
+    socket.on("data", (chunk: Buffer) => this.#read(chunk));
     socket.on("error", (error) => this.#fail(error.message));
     socket.on("close", () => this.#fail("the server has closed the connection"));
     this.#put(Buffer.from(PREFACE, "latin1"));

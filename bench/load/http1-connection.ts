@@ -76,7 +76,7 @@ function decodeBody(head: string, rest: string): string | undefined {
   if (length !== undefined) return rest.length < Number(length) ? undefined : rest;
   if (!rest.endsWith(LAST_CHUNK)) return undefined;
   let body = "";
-  for (let at = 0; at < rest.length - LAST_CHUNK.length; ) {
+  for (let at = 0; at < rest.length - LAST_CHUNK.length;) {
     const start = rest.indexOf("\r\n", at) + 2;
     const end = start + Number.parseInt(rest.slice(at, start), 16);
     body += rest.slice(start, end);

@@ -5,10 +5,9 @@ const path = require("node:path");
 const { DOWNLOADS, fetchNode, findFetchedNode } = require("./fetch-node.cjs");
 const { ROOT } = require("./run.cjs");
 
-/** Follows "engines" in package.json. Other versions cannot run TypeScript, or cannot serve WebSockets next to HTTP. */
+/** Follows "engines" in package.json. */
 function isSupported(version) {
-  const [major, minor] = version.split(".").map(Number);
-  return (major === 22 && minor >= 21) || (major === 24 && minor >= 9) || major > 24;
+  return Number.parseInt(version, 10) >= 26;
 }
 
 const isFetched = (node) => node.startsWith(DOWNLOADS + path.sep);

@@ -15,7 +15,7 @@ const CONDA_FOLDER = path.join(DOWNLOADS, `${version}-${PLATFORM}-conda-forge`);
 const NPM_FOLDER = path.join(DOWNLOADS, `${version}-${PLATFORM}`);
 /** Short, because some networks only let npm through, and drop everything else. */
 const OFFICIAL_TIMEOUT_MS = 5000;
-const ADVICE = "install Node 24 or newer yourself";
+const ADVICE = "install Node 26 or newer yourself";
 
 /** Returns the folder with `bin/node` of an earlier download, or undefined. */
 function findFetchedNode() {

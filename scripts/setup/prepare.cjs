@@ -11,7 +11,7 @@ const { ROOT, exitWithError, run } = require("./run.cjs");
 async function prepare(stage) {
   // npm sets this variable while it builds another project's Git dependency.
   if (process.env._PACOTE_NO_PREPARE_ && !isSupported(process.versions.node))
-    throw new Error(`cannot be installed from Git under Node ${process.version}; install Node 24 or newer`);
+    throw new Error(`cannot be installed from Git under Node ${process.version}; install Node 26 or newer`);
 
   const node = await chooseNode(stage);
   // `npm ci --omit=dev` sets this variable. There is no bundler then, and quorate runs from its sources.

@@ -109,7 +109,7 @@ export class RcloneDestination implements Destination {
     try {
       await rm(path);
       // Writing at a given position leaves the file's offset at the start, from where rclone reads.
-      for (let at = 0; at < content.length; )
+      for (let at = 0; at < content.length;)
         at += (await file.write(content, at, content.length - at, at)).bytesWritten;
       // Below the cutoff, rclone holds the file in memory, so it knows the size and can retry the upload.
       const cutoff = `--streaming-upload-cutoff=${content.length + 1}B`;

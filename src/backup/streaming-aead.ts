@@ -78,7 +78,7 @@ export async function* splitIntoBlocks(
   let filled = 0;
   let index = 0;
   for await (const chunk of source)
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (filled === block.length) {
         yield { block, index, isLast: false };
         filled = 0;

@@ -3,13 +3,7 @@
  * They are grouped by module, but a module may also use another module's codes. Pure.
  */
 export type ErrorCode =
-  | RejectionCode
-  | ServiceCode
-  | NodeCode
-  | ClientCode
-  | RaftCode
-  | ToolCode
-  | SharedCode;
+  RejectionCode | ServiceCode | NodeCode | ClientCode | RaftCode | ToolCode | SharedCode;
 
 /** The reasons for which the discovery service's rules reject a request. Each protocol maps them to its statuses. */
 export type RejectionCode =

@@ -126,7 +126,7 @@ function describeLastEntryAndVote(raft: Raft): string {
 function hasUnappliedConfChange(raft: Raft): boolean {
   const { log } = raft;
   const end = log.committed + 1;
-  for (let at = log.applied + 1; at < end; ) {
+  for (let at = log.applied + 1; at < end;) {
     const page = log.slice(at, end, log.applyingBytesMax);
     assert(
       typeof page !== "string" && page.length > 0,

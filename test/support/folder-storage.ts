@@ -128,7 +128,7 @@ export function describeChanges(before: FolderImage, now: FolderImage): string[]
  * state at one moment.
  */
 function readSettled(folder: string): FolderImage {
-  for (let before: FolderImage | undefined; ; ) {
+  for (let before: FolderImage | undefined; ;) {
     try {
       const now = readFolder(folder);
       if (before !== undefined && describeChanges(before, now).length === 0) return now;

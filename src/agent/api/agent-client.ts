@@ -228,7 +228,7 @@ export async function probePeer(
     );
     // The kernel accepts connections for a process that is paused or still replays its log.
     if (answer === TIMED_OUT) return LISTENING;
-    return answer === CLOSED && (await isKeptOpen(target, signal)) ? LISTENING : answer;
+    return answer === CLOSED ? await probeSilently(target, signal) : answer;
   } catch (error) {
     return toConnectionFailure(error);
   } finally {
@@ -267,13 +267,19 @@ async function readClusterId(socket: Socket, target: DialTarget): Promise<PeerPr
   return /^[0-9a-f]{1,16}$/i.test(id) ? { type: "member", clusterId: formatId(toNumericId(id)) } : undefined;
 }
 
-async function isKeptOpen(target: DialTarget, signal: AbortSignal): Promise<boolean> {
+/**
+ * Connects again, and sends nothing. A port forwarder without a member closes at once. A program that speaks first, such as
+ * sshd, is no member, and Node reports its greeting as a closed connection.
+ */
+async function probeSilently(target: DialTarget, signal: AbortSignal): Promise<PeerProbeResult> {
   const socket = openSocket({ ...target, secure: false }, {}).on("error", ignore);
   await limitWait(socket, CONNECT_TIMEOUT_MS, signal, once(socket, "connect"));
-  const end = await limitWait(socket, STAYS_OPEN_MS, signal, once(socket.resume(), "close")).catch(
+  socket.once("data", () => socket.destroy());
+  const end = await limitWait(socket, STAYS_OPEN_MS, signal, once(socket, "close")).catch(
     toConnectionFailure,
   );
-  return end === TIMED_OUT;
+  if (socket.bytesRead > 0) return OTHER_PROGRAM;
+  return end === TIMED_OUT ? LISTENING : CLOSED;
 }
 
 const ignore = (): void => undefined;

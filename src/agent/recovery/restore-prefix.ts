@@ -143,7 +143,7 @@ class PrefixRestore {
   async #repeat(step: PrefixStep, before: KeySummary, states: readonly KeyState[]): Promise<KeySummary> {
     const total = sumKeys(before, states).count;
     let keys = before;
-    for (let left = total; left > 0; ) {
+    for (let left = total; left > 0;) {
       if (left < total)
         this.#io.print(`${step.type === "compare" ? "Compared" : "Wrote"} ${total - left} of ${total} keys`);
       keys = await this.#takeStep(step);

@@ -75,7 +75,7 @@ export class DerivedAuthority {
       ca += previous.certificate.toString();
       cert += await issueCertificate(this.#current, FOREVER, previous);
     }
-    return { ca, cert, key: String(key.export({ type: "pkcs8", format: "pem" })) };
+    return { ca, cert, key: key.export({ type: "pkcs8", format: "pem" }) };
   }
 
   /** Whether `authorities` are exactly the CAs that an identity from `issue` trusts. */

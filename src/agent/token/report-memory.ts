@@ -51,7 +51,7 @@ export function openReportMemory(
   let kept = stored.find(({ report }) => report === newest) ?? { report: undefined, isDeleted: false };
   let saving: Promise<void> | undefined;
   const saveNewest = async (path: string): Promise<void> => {
-    for (let saved: typeof kept | undefined; saved !== kept; ) {
+    for (let saved: typeof kept | undefined; saved !== kept;) {
       saved = kept;
       await save(path, { ...saved.report?.envelope, isDeleted: saved.isDeleted }).catch(() => undefined);
     }

@@ -389,5 +389,5 @@ function readOrder(file: string, issued: IssuedCertificate | undefined): StoredO
 
 function generatePrivateKey(): string {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-  return String(privateKey.export({ type: "pkcs8", format: "pem" }));
+  return privateKey.export({ type: "pkcs8", format: "pem" });
 }

@@ -157,7 +157,7 @@ class TcpConnection {
     shared.byClient.add(this, client);
     // Clients often end with a reset. The "close" event follows and cleans up.
     socket.on("error", () => {});
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       if (this.#isClosing) return;
       this.#reader.push(chunk);
       this.#processQueries();

@@ -100,8 +100,7 @@ function rejectForm(cause: string): never {
  * description appears in `/openapi.json`.
  */
 export type ParameterSchema =
-  | v.ObjectSchema<v.ObjectEntries, undefined>
-  | v.StrictObjectSchema<v.ObjectEntries, undefined>;
+  v.ObjectSchema<v.ObjectEntries, undefined> | v.StrictObjectSchema<v.ObjectEntries, undefined>;
 
 export class ParameterError extends RefusedError {
   /** A form marks the field of this name. */

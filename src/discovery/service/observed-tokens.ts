@@ -114,7 +114,7 @@ export class ObservedTokens {
     const missing = new Set(this.#entries.keys());
     this.#changed = changed;
     const isWanted = (): boolean => this.#changed === changed && !this.#stopping.aborted;
-    for (let cursor: string | undefined, isDone = false; !isDone; ) {
+    for (let cursor: string | undefined, isDone = false; !isDone;) {
       await ownLane.nextTurn();
       if (!isWanted()) return;
       try {

@@ -20,8 +20,7 @@ export interface ImportData {
 
 /** The caller throws `rejected` as a RefusedError, and `failed` as an EnvironmentError. */
 export type ImportResult =
-  | { readonly type: "done" }
-  | { readonly type: "rejected" | "failed"; readonly failure: SqliteFailure };
+  { readonly type: "done" } | { readonly type: "rejected" | "failed"; readonly failure: SqliteFailure };
 
 /** Bounds each transaction, because SQLite holds its changes in memory. */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;

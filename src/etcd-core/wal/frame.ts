@@ -55,7 +55,7 @@ export function isTorn(head: FrameHead, body: Uint8Array, bodyAt: number): boole
   const claimed = deriveRecordBytes(body.subarray(0, SECTOR_BYTES - (bodyAt % SECTOR_BYTES)));
   if (claimed !== undefined && claimed !== head.recordBytes) return false;
   if (body.length < wanted) return true;
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const end = Math.min(at + SECTOR_BYTES - ((bodyAt + at) % SECTOR_BYTES), body.length);
     if (isZero(body, at, end)) return true;
     at = end;

@@ -77,7 +77,7 @@ export class SegmentFile {
   async write(bytes: Uint8Array): Promise<void> {
     if (bytes.length === 0) return;
     const end = this.#offset + bytes.length;
-    for (let rest = this.#withZeros(bytes); rest.length > 0; )
+    for (let rest = this.#withZeros(bytes); rest.length > 0;)
       rest = this.#advance(rest, (await writeBuffers(this.#fd, rest, this.#offset)).bytesWritten);
     this.#offset = end;
     if (SYNC_FLAG === 0) await this.sync();
@@ -87,7 +87,7 @@ export class SegmentFile {
   writeBlocking(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     const end = this.#offset + bytes.length;
-    for (let rest = this.#withZeros(bytes); rest.length > 0; )
+    for (let rest = this.#withZeros(bytes); rest.length > 0;)
       rest = this.#advance(rest, writevSync(this.#fd, rest, this.#offset));
     this.#offset = end;
     if (SYNC_FLAG === 0 && this.#isDurable) fdatasyncSync(this.#fd);

@@ -37,7 +37,7 @@ function decodeReplacing(
   replace: (byte: number) => number,
 ): string {
   let text = "";
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const units: number[] = [];
     while (at < end && units.length < CHUNK_UNITS) {
       const first = bytes[at] ?? 0;
@@ -58,7 +58,7 @@ export function encodeRawText(text: string): Uint8Array {
   if (text.search(ESCAPED) === -1) return bytes;
   // Each escape was encoded as the three bytes of U+FFFD. Replace them in place.
   let length = 0;
-  for (let at = 0, unit = 0; at < bytes.length; ) {
+  for (let at = 0, unit = 0; at < bytes.length;) {
     const size = getSequenceLength(bytes[at] ?? 0);
     const code = text.charCodeAt(unit);
     if (code >= ESCAPE + 0x80 && code <= ESCAPE + 0xff) bytes[length++] = code - ESCAPE;

@@ -38,7 +38,7 @@ const LONG_TEXT = 16_384;
  */
 export function* toGoJsonStringPieces(text: string): Generator<string, void, void> {
   yield '"';
-  for (let from = 0; from < text.length; ) {
+  for (let from = 0; from < text.length;) {
     const splitsPair = (text.codePointAt(from + LONG_TEXT - 1) ?? 0) > 0xffff;
     const to = from + LONG_TEXT + (splitsPair ? 1 : 0);
     yield toGoJsonString(text.slice(from, to)).slice(1, -1);

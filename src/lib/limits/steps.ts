@@ -53,7 +53,7 @@ export function* sortInSteps<T>(
   let from = items;
   let to = items.slice();
   for (let width = 1; width < length; width *= 2, [from, to] = [to, from])
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const middle = Math.min(at + width, length);
       const end = Math.min(middle + width, length);
       for (let left = at, right = middle; at < end; at += 1) {

@@ -242,7 +242,7 @@ async function writePair(
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   const certificate = await createCertificate(privateKey);
   for (const file of [certFile, keyFile]) checkFileAbsent(file, "choose another --name, or remove the file");
-  writeNewFile(keyFile, String(privateKey.export({ type: "pkcs8", format: "pem" })), KEY_MODE);
+  writeNewFile(keyFile, privateKey.export({ type: "pkcs8", format: "pem" }), KEY_MODE);
   writeNewFile(certFile, certificate, CERTIFICATE_MODE);
 }
 

@@ -76,7 +76,7 @@ function splitSequence(value: DerValue | undefined): DerValue[] {
 /** Splits consecutive DER values. It skips whitespace between them, such as a final newline, which is no tag in a list. */
 function splitValues(bytes: Buffer): DerValue[] {
   const values: DerValue[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const tag = bytes.readUInt8(at);
     if (WHITESPACE.includes(tag)) {
       at += 1;

@@ -40,7 +40,8 @@ const buckets = new WeakMap<Socket, TokenBucket>();
  * Counts the fragments that the parser pushes into `body`, whether or not a handler reads them.
  *
  * Node internals: `push` and `_dump`. No public event reports the fragments of an unread body.
- * Measured on Node 26: a body of 350,000 one-byte chunks costs 28 ms of CPU instead of 547.
+ * Measured on Node 26.10: a body of 350,000 one-byte chunks costs 28 ms of CPU instead of 547. Node 26.15 joins the
+ * chunks of one read, so there a fragment takes a packet of its own.
  * `test/unit/discovery/http/floods.test.ts` fails if they change.
  */
 export function limitFragments(body: IncomingMessage, outgoing: ServerResponse, limit: FragmentLimit): void {

@@ -33,7 +33,7 @@ import { getBoundAddress, type ListenOptions, listen } from "./listen.ts";
 import { OpenConnections } from "./open-connections.ts";
 import { admitPipelined, chargeRequest, hasPendingRequest, runInPipelineOrder } from "./pipeline.ts";
 import { getTcpSocket, TlsAcceptor } from "./tls-handshake.ts";
-import { CHOOSES_UPGRADES, serveUpgrades } from "./upgrade.ts";
+import { serveUpgrades, wantsWebSocket } from "./upgrade.ts";
 
 export interface ListenerLimits {
   /** The size of the request line and headers together. */
@@ -109,8 +109,6 @@ export interface ListenerOptions extends ListenOptions {
 
 /** How often a closing listener looks for connections that have become idle. */
 const DRAIN_CHECK_MS = 20;
-/** A documented option since Node 24, which the types of Node 22 lack. */
-const OPTIMIZE_EMPTY_REQUESTS: object = { optimizeEmptyRequests: true };
 /** etcd's TCP keep-alive interval. Probes find connections whose client has vanished. */
 const PROBE_MS = 30_000;
 
@@ -424,8 +422,8 @@ function runInLane(incoming: IncomingMessage, outgoing: ServerResponse, handle: 
 
 function createHttp1Server({ limits, webSockets, endsEmptyBodies }: ListenerOptions): Server {
   const server = http.createServer({
-    ...(webSockets === true && CHOOSES_UPGRADES),
-    ...(endsEmptyBodies === true && OPTIMIZE_EMPTY_REQUESTS),
+    ...(webSockets === true && { shouldUpgradeCallback: wantsWebSocket }),
+    optimizeEmptyRequests: endsEmptyBodies === true,
     ServerResponse: MeteredResponse,
     maxHeaderSize: limits.headerBytesMax,
     headersTimeout: limits.headersMs,
@@ -466,7 +464,7 @@ function takeConnectionHandler(server: Server): (socket: Socket) => void {
     () => "this Node version's HTTP server has unexpected connection listeners",
   );
   server.removeAllListeners("connection");
-  return listener.bind(server) as (socket: Socket) => void;
+  return listener.bind(server);
 }
 
 /**

@@ -16,11 +16,8 @@ export interface Upgrade {
 
 const upgrades = new WeakMap<object, Upgrade>();
 
-/** A documented server option since Node 22.21 and 24.9. */
-export const CHOOSES_UPGRADES: object = { shouldUpgradeCallback: wantsWebSocket };
-
 /** Other upgrades, such as h2c, are ignored. */
-function wantsWebSocket({ method, headers }: IncomingMessage): boolean {
+export function wantsWebSocket({ method, headers }: IncomingMessage): boolean {
   return method === "GET" && headers.upgrade?.toLowerCase() === "websocket";
 }
 
@@ -29,7 +26,7 @@ function wantsWebSocket({ method, headers }: IncomingMessage): boolean {
  *
  * Node internals: an upgrade comes without a response object, so we attach one with the undocumented `assignSocket` and
  * `detachSocket`. `test/unit/net/server/upgrade.test.ts` fails if they change.
- * @param server Created with `CHOOSES_UPGRADES`.
+ * @param server Created with `wantsWebSocket` as its `shouldUpgradeCallback`.
  */
 export function serveUpgrades(
   server: Server,

@@ -74,8 +74,7 @@ export type LeaseRejection = "notFound" | "notPrimary" | "behind";
 
 /** `ttl` is the remaining time in seconds. */
 export type LeaseRenewal =
-  | { readonly type: "renewed"; readonly ttl: number }
-  | { readonly type: LeaseRejection };
+  { readonly type: "renewed"; readonly ttl: number } | { readonly type: LeaseRejection };
 
 /** `keys` is unordered, and empty unless requested. Times are in seconds. */
 export type LeaseState =

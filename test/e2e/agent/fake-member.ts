@@ -2,7 +2,11 @@
 
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { createServer as createGrpcServer, type ServerHttp2Stream } from "node:http2";
+import {
+  createServer as createGrpcServer,
+  type IncomingHttpHeaders,
+  type ServerHttp2Stream,
+} from "node:http2";
 import { createServer as createTcpServer, type Socket } from "node:net";
 import { create } from "@bufbuild/protobuf";
 import type { Member } from "#etcd-api/peers/member.ts";
@@ -28,7 +32,7 @@ export class FakeMember {
       const metrics = `etcd_server_id{server_id="${formatId(self.id)}"} 1\netcd_server_is_leader 1\n`;
       response.end(url === "/members" ? `[${this.members.map(formatMemberJson).join()}]` : metrics);
     });
-    const grpc = createGrpcServer().on("stream", (stream, headers) =>
+    const grpc = createGrpcServer().on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) =>
       this.#respond(stream, headers[":path"]?.split("/").at(-1) ?? ""),
     );
     // Like etcd, the client port serves both protocols.

@@ -58,7 +58,7 @@ async function discover(
     : { name: host, peerUrls: [`https://${host}:2380`] };
   const service = { ...createTokenService(tokenUrl, NO_TLS), timeoutMs: 60_000 };
   const registration = new V2Registration({ ...machine, tokenUrl });
-  for (let step = registration.start(); ; ) {
+  for (let step = registration.start(); ;) {
     if (step.type === "complete") return isProxy ? "proxy" : "member";
     if (step.type === "failed") return step.error.code === "cluster_full" ? "proxy" : step.error.message;
     if (step.type === "pause") return step.reason ?? "its long poll ended early";

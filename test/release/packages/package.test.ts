@@ -12,8 +12,8 @@ import { LONG_WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
-/** The oldest supported Node version and the next LTS. npm has packages of both for every system. */
-const RUNTIMES = ["22", "24"] as const;
+/** The supported versions of Node. npm has packages of them for every system. */
+const RUNTIMES = ["26"] as const;
 /** The Node of Ubuntu 22.04. */
 const TOO_OLD = "12";
 /** The oldest Node that can import quorate from a clone. */
@@ -32,7 +32,7 @@ const packable: Found<string> = existsSync(join(ROOT, "dist/main.js"))
   ? findProgram("npm")
   : { type: "missing", reason: "npm run build was not run" };
 
-test("a package installs in an empty folder, serves under Node 22 and 24, and runs the examples", async (context) => {
+test("a package installs in an empty folder, serves under Node 26, and runs the examples", async (context) => {
   const [lab, npm] = openLab(context, packable);
   const run = async (args: readonly string[], env = {}): Promise<void> => {
     const flags = ["--prefer-offline", "--no-audit", "--no-fund", "--fetch-retry-mintimeout=1000"];
@@ -67,7 +67,7 @@ test("a package installs in an empty folder, serves under Node 22 and 24, and ru
   expect(await lab.run(join(home, "bin/quorate"), ["version"], { env: withNode(TOO_OLD) })).toMatchObject({
     code: 1,
     output: expect.stringMatching(
-      /^quorate needs Node 22.21 or newer .* found v12\S+ install a newer .*\n$/,
+      /^quorate needs Node 26 or newer .* found v12\S+ install a newer .*\n$/,
     ) as string,
   });
 
@@ -170,6 +170,6 @@ async function useFromProject(lab: Lab, installed: string): Promise<void> {
   );
 
   const old = getNodePath(OLDEST_IMPORTER);
-  expect(await lab.ok(old, ["-e", REGISTER], { env })).toContain("quorate needs Node 22.21 or newer");
+  expect(await lab.ok(old, ["-e", REGISTER], { env })).toContain("quorate needs Node 26 or newer");
   expect(await lab.ok(old, ["-e", REGISTER])).toBe("a=http://a:1");
 }

@@ -11,9 +11,7 @@ import { stopTraffic } from "./traffic.ts";
 
 /** Names an attack or a flood, or asks for a burst or all tactics of the attack on a public service. */
 export type AttackOrder =
-  | { readonly name: string; readonly victim: Victim }
-  | { readonly burst: string }
-  | "tactics";
+  { readonly name: string; readonly victim: Victim } | { readonly burst: string } | "tactics";
 
 export interface AttackResult {
   /** The responses to a flood. */

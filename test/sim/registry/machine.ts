@@ -75,7 +75,7 @@ export class Machine implements Keyspace, Timers {
   ): AsyncGenerator<readonly KeyEvent[]> {
     this.#watch = { state: "open", wake() {} };
     const watch = this.#watch;
-    for (let next = startRevision; ; ) {
+    for (let next = startRevision; ;) {
       await new Promise<void>((resolve) => void this.after(2 * this.latencyMs(), resolve));
       if (signal.aborted) return;
       if (watch.state === "broken" || this.now() < this.cutUntil)

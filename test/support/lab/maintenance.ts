@@ -22,7 +22,7 @@ export async function fetchMaintenanceHash(clientUrl: string): Promise<number> {
 
 /** Reads a numeric field from a protobuf message whose other fields are all messages. */
 function readUint32Field(message: Buffer, field: number): number {
-  for (let at = 0; at < message.length; ) {
+  for (let at = 0; at < message.length;) {
     const tag = message[at] ?? 0;
     let value = 0;
     let shift = 1;

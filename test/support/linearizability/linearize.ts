@@ -69,7 +69,7 @@ export function linearize<S, O extends Timed>(
   };
 
   enter(model.initial, -1);
-  for (let steps = 0; ; ) {
+  for (let steps = 0; ;) {
     if (remaining.isDone) return { type: "linearizable" };
     const frame = stack.at(-1);
     if (frame === undefined || report === undefined) break;

@@ -173,7 +173,7 @@ test("random requests never get a 5xx, or an error that etcd cannot parse", asyn
     host: fc.oneof(fc.constantFrom("q", "q:1", "[::1]:1", ""), fc.string({ maxLength: 10 })),
   });
   await fc.assert(
-    fc.asyncProperty(request, async ({ method, path, query, wait, body, type, from, host }) => {
+    fc.property(request, async ({ method, path, query, wait, body, type, from, host }) => {
       const hasBody = method !== "GET" && method !== "HEAD";
       const response = await app.request(
         `http://q.test${path}?${wait ? "wait=true&" : ""}${query}`,
@@ -186,7 +186,7 @@ test("random requests never get a 5xx, or an error that etcd cannot parse", asyn
       );
       expect(await findProblem(response, method, wait)).toBeUndefined();
     }),
-    { numRuns: 10 * RUNS, timeout: INPUT_MS_MAX },
+    { numRuns: 10 * RUNS, plugins: [fc.timeout(INPUT_MS_MAX)] },
   );
   expect([discovery.waiting, polls.size]).toEqual([0, 0]);
 });
@@ -209,7 +209,7 @@ test("random edits of a DNS token never get a 5xx, and a rejected edit changes n
   let before = await readStatus();
   const sizes = new Set<number>();
   await fc.assert(
-    fc.asyncProperty(request, async ({ method, name, url, more, type }) => {
+    fc.property(request, async ({ method, name, url, more, type }) => {
       const target = new URL(`http://q.test${path}/members${method === "POST" ? "" : `/${name}`}`);
       // A name such as `..` leads to the token itself, which DELETE would delete.
       fc.pre(target.pathname.startsWith(`${path}/members`));
@@ -226,7 +226,7 @@ test("random edits of a DNS token never get a 5xx, and a rejected edit changes n
       sizes.add(after.size);
       before = after;
     }),
-    { numRuns: Math.max(RUNS, 1000), timeout: INPUT_MS_MAX },
+    { numRuns: Math.max(RUNS, 1000), plugins: [fc.timeout(INPUT_MS_MAX)] },
   );
   // Check that some of the inputs were valid edits.
   expect(sizes.size).toBeGreaterThan(1);
@@ -277,7 +277,7 @@ const nearlyHttp = fc
 test("malformed HTTP/1.1 never causes a 5xx or a logged error", async () => {
   const harness = await openServer({ waitTimeoutMs: 1 });
   await fc.assert(
-    fc.asyncProperty(nearlyHttp, async (bytes) => {
+    fc.property(nearlyHttp, async (bytes) => {
       const wire = await openWire(harness.port);
       wire.socket.end(bytes, "latin1");
       const answer = await wire.closed;
@@ -285,7 +285,7 @@ test("malformed HTTP/1.1 never causes a 5xx or a logged error", async () => {
       for (const [, status] of answer.matchAll(/^HTTP\/1\.1 (\d+)/gm))
         expect(Number(status)).toBeLessThan(500);
     }),
-    { numRuns: RUNS, timeout: INPUT_MS_MAX },
+    { numRuns: RUNS, plugins: [fc.timeout(INPUT_MS_MAX)] },
   );
   expect(await (await fetch(`${harness.url}/health`)).text()).toBe("OK");
   expect(harness.logged.filter((line) => line.includes('"level":"error"'))).toEqual([]);
@@ -331,7 +331,7 @@ test("malformed HTTP/2 never causes a logged error or leaks a long poll", async 
   const harness = await openServer();
   const frames = nearlyFrames(await harness.createToken());
   await fc.assert(
-    fc.asyncProperty(frames, fc.boolean(), fc.boolean(), async (pieces, isAtOnce, isReset) => {
+    fc.property(frames, fc.boolean(), fc.boolean(), async (pieces, isAtOnce, isReset) => {
       const wire = await openWire(harness.port);
       wire.socket.setNoDelay();
       // A request that waits for its turn is dropped if a later frame ends the connection, so some runs pause.
@@ -346,7 +346,7 @@ test("malformed HTTP/2 never causes a logged error or leaks a long poll", async 
       await wire.closed;
       wire.socket.removeAllListeners();
     }),
-    { numRuns: RUNS, timeout: INPUT_MS_MAX },
+    { numRuns: RUNS, plugins: [fc.timeout(INPUT_MS_MAX)] },
   );
   // Check that some of the inputs were valid requests.
   expect(harness.discovery.tokens.index).toBeGreaterThan(10);

@@ -113,7 +113,7 @@ export async function fuzzDns(seed: number): Promise<number> {
     chained,
   ];
   for (const kind of kinds) {
-    const property = fc.asyncProperty(kind, transport, async (bytes, over) => {
+    const property = fc.property(kind, transport, async (bytes, over) => {
       const message = Buffer.from(bytes);
       const original = Buffer.from(bytes);
       checkDecodingTime(message);

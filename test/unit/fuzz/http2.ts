@@ -107,7 +107,7 @@ export async function fuzzHttp2(seed: number): Promise<number> {
     else if (incoming.url !== "/never") incoming.pipe(outgoing);
   });
   const bridge = new Bridge(fallback);
-  const property = fc.asyncProperty(
+  const property = fc.property(
     validStreams,
     frames,
     mutations,

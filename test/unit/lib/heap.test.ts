@@ -9,13 +9,13 @@ interface Item extends HeapItem {
 
 const item = (name: number, dueAt: number): Item => ({ name, dueAt, heapIndex: -1 });
 
-test("the heap's top is always the minimum, after any inserts, updates, removals and rebuilds", () => {
+test("the heap's top is always the minimum, after any inserts, updates, removals and rebuilds", async () => {
   const step = fc.record({
     type: fc.constantFrom("set", "set", "remove", "rebuild"),
     name: fc.nat(30),
     dueAt: fc.nat(50),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 100 }), (steps) => {
       const items = Array.from({ length: 31 }, (_, name) => item(name, 0));
       const inside = new Set<Item>();

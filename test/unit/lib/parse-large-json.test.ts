@@ -6,12 +6,12 @@ import { codePoint } from "#test/support/code-point.ts";
 
 const parse = (text: string): unknown => parseLargeJson(utf8Encode(text));
 
-test("the result equals that of JSON.parse, with any whitespace", () => {
+test("the result equals that of JSON.parse, with any whitespace", async () => {
   const json = fc.jsonValue({
     maxDepth: 4,
     stringUnit: fc.oneof(codePoint, fc.constantFrom(...'"\\[]{}'.split(""))),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(json, fc.constantFrom(undefined, 1, "\t\r\n "), (value, space) => {
       const text = JSON.stringify(value, undefined, space);
       expect(parse(text)).toEqual(JSON.parse(text));

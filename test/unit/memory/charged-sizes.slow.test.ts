@@ -169,7 +169,7 @@ test.for(KINDS)(
 
     const taken: number[] = [];
     const charged: number[] = [];
-    for (let n = 0; taken.length < BATCHES; ) {
+    for (let n = 0; taken.length < BATCHES;) {
       for (let left = batchSize; left > 0; left--) await hold(client, tokens[n++ % TOKENS] ?? "");
       taken.push(await server.measureBytes("with native memory"));
       charged.push(await client.readMetric('quorate_memory_bytes{of="used"}'));

@@ -15,7 +15,7 @@ function countBytes(): number {
 
 /** V8 frees buffers some time after it has collected them, so this repeats until the total stops falling. */
 async function measureLiveBytes(): Promise<number> {
-  for (let last = Number.POSITIVE_INFINITY; ; ) {
+  for (let last = Number.POSITIVE_INFINITY; ;) {
     // V8 keeps the subject of the latest match. That is one string for the whole process, not one for each request.
     /./.test(" ");
     globalThis.gc?.();

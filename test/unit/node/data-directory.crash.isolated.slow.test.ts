@@ -60,7 +60,7 @@ beforeEach(() => {
 });
 
 const random = new Random(SEED);
-const drawSome = (count: number): Request[] => drawWrites(random.below(2 ** 30), count);
+const drawSome = (count: number): Promise<Request[]> => drawWrites(random.below(2 ** 30), count);
 const compaction = (revision: number): Request => ({ compaction: { revision: BigInt(revision) } });
 const readSnapshot = (bytes: Uint8Array): Promise<V3State> => readState(openV3(loadSnapshot(bytes)));
 
@@ -70,7 +70,7 @@ async function startMember(): Promise<{ dataDir: string; snap: string; member: S
   const member = await StoredMember.found(dataDir);
   for (const name of ["kept", "deleted"])
     await member.write({ authUserAdd: { name, password: name } }, { authRoleAdd: { name } });
-  await member.write({ put: buildPut("deleted", "old") }, ...drawSome(15), {
+  await member.write({ put: buildPut("deleted", "old") }, ...(await drawSome(15)), {
     deleteRange: buildDelete("deleted"),
   });
   await member.write({ put: buildPut("kept") });
@@ -78,7 +78,7 @@ async function startMember(): Promise<{ dataDir: string; snap: string; member: S
   for (let slices = random.between(2, 4); slices > 0; slices -= 1) member.machine.kv.compactSlice(1);
   await member.cutLog();
   await member.write(
-    ...drawSome(2),
+    ...(await drawSome(2)),
     { authUserDelete: { name: "deleted" } },
     { authRoleDelete: { role: "deleted" } },
   );
@@ -138,9 +138,9 @@ test("a compaction in SQLite survives a crash after every commit", async () => {
 
 test("cutting the log loses no acknowledged write at any step", async () => {
   const steps = await crashRunning(async (member) => {
-    await member.write(...drawSome(1));
+    await member.write(...(await drawSome(1)));
     await member.cutLog();
-    await member.write(...drawSome(1));
+    await member.write(...(await drawSome(1)));
   });
   expect(steps).toMatch(/removed member\/wal\/.*\.wal/);
   expect(steps).toMatch(/removed member\/snap\/.*\.snap/);
@@ -150,9 +150,13 @@ test.for(["bbolt", "sqlite"] as const)(
   "a leader's %s snapshot is installed completely or not at all",
   async (format) => {
     const steps = await crashRunning(async (member) => {
-      const missed = [{ put: buildPut("missed") }, ...drawSome(10), compaction(member.model.revision + 1)];
+      const missed = [
+        { put: buildPut("missed") },
+        ...(await drawSome(10)),
+        compaction(member.model.revision + 1),
+      ];
       await member.receiveSnapshot(missed, random.below(5), format);
-      await member.write(...drawSome(1));
+      await member.write(...(await drawSome(1)));
     });
     expect(steps).toMatch(/created member\/snap\/v3-0+2\.sqlite/);
   },
@@ -169,7 +173,7 @@ test.for([
     const stream = await view.streamSqliteFile?.();
     vi.mocked(isUpgraded).mockReturnValue(true);
     expect(stream?.isInPlace).toBe(isInPlace);
-    for await (const _ of stream?.chunks ?? []) await member.write(...drawSome(1));
+    for await (const _ of stream?.chunks ?? []) await member.write(...(await drawSome(1)));
     view.close();
   });
   expect(steps).toMatch(
@@ -180,7 +184,7 @@ test.for([
 test("defragmenting a running member loses nothing at any step", async () => {
   const steps = await crashRunning(async (member) => {
     await member.machine.backend.defragment();
-    await member.write(...drawSome(1));
+    await member.write(...(await drawSome(1)));
   });
   expect(steps).toMatch(/removed member\/snap\/v3-0+1\.sqlite/);
 });

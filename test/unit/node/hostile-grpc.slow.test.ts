@@ -39,7 +39,7 @@ const collectGarbage = runInNewContext("gc") as () => void;
 
 /** Returns the size of all live buffers. V8 frees dead ones some time after collecting them. */
 async function measureBufferBytes(): Promise<number> {
-  for (let last = Number.POSITIVE_INFINITY; ; ) {
+  for (let last = Number.POSITIVE_INFINITY; ;) {
     collectGarbage();
     await pause(50);
     const { arrayBuffers } = process.memoryUsage();

@@ -33,8 +33,8 @@ describe("ConfChange (v1) encoding", () => {
     expect(hex(encodeConfChange(change))).toBe("0800100118ffffffffffffffffff01");
   });
 
-  test("round-trips any change", () => {
-    fc.assert(
+  test("round-trips any change", async () => {
+    await fc.assert(
       fc.property(uint64, type, uint64, context, (id, changeType, nodeId, about) => {
         const change = { ...confChangeV1(changeType, nodeId, about), id };
         expect(decodeConfChangeV1(encodeConfChange(change))).toEqual(change);
@@ -63,8 +63,8 @@ describe("ConfChangeV2 encoding", () => {
     expect(hex(encodeConfChange(change))).toBe("08021204080010011204080110021a0101");
   });
 
-  test("round-trips any change", () => {
-    fc.assert(
+  test("round-trips any change", async () => {
+    await fc.assert(
       fc.property(fc.array(single, { maxLength: 5 }), transition, context, (changes, how, about) => {
         const change = confChangeV2(changes, how, about);
         expect(decodeConfChangeV2(encodeConfChange(change))).toEqual(change);
@@ -104,8 +104,8 @@ describe("decoding a malformed configuration change", () => {
     expect(() => decodeConfChangeV1(bytes(text))).toThrow(reason);
   });
 
-  test("either succeeds or throws RefusedError on arbitrary bytes", () => {
-    fc.assert(
+  test("either succeeds or throws RefusedError on arbitrary bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (data) => {
         expect(catchError(() => decodeConfChangeV1(data))).toSatisfy(isCleanResult);
         expect(catchError(() => decodeConfChangeV2(data))).toSatisfy(isCleanResult);

@@ -97,8 +97,8 @@ const settled: fc.Arbitrary<ConfState> = fc
 const NO_VOTERS = "removed all voters";
 
 describe("configuration changes, compared with a model of roles", () => {
-  test("a simple change gives the model's roles, or is rejected", () => {
-    fc.assert(
+  test("a simple change gives the model's roles, or is rejected", async () => {
+    await fc.assert(
       fc.property(settled, changeList, (config, changes) => {
         const roles = applyToRoles(toRoles(config), changes);
         const voters = listVoters(roles);
@@ -116,8 +116,8 @@ describe("configuration changes, compared with a model of roles", () => {
     );
   });
 
-  test("a joint change gives the model's roles after leaving, or is rejected", () => {
-    fc.assert(
+  test("a joint change gives the model's roles after leaving, or is rejected", async () => {
+    await fc.assert(
       fc.property(settled, changeList, fc.boolean(), (config, changes, autoLeave) => {
         const roles = applyToRoles(toRoles(config), changes);
         const joint = tryChange(() => enterJoint(config, autoLeave, changes));
@@ -128,8 +128,8 @@ describe("configuration changes, compared with a model of roles", () => {
     );
   });
 
-  test("a joint configuration keeps the outgoing voters, and defers their demotion to learners", () => {
-    fc.assert(
+  test("a joint configuration keeps the outgoing voters, and defers their demotion to learners", async () => {
+    await fc.assert(
       fc.property(settled, changeList, fc.boolean(), (config, changes, autoLeave) => {
         const roles = applyToRoles(toRoles(config), changes);
         fc.pre(listVoters(roles).length > 0);
@@ -147,8 +147,8 @@ describe("configuration changes, compared with a model of roles", () => {
     );
   });
 
-  test("a member counts as added if it was absent before the change or removed during it", () => {
-    fc.assert(
+  test("a member counts as added if it was absent before the change or removed during it", async () => {
+    await fc.assert(
       fc.property(settled, changeList, (config, changes) => {
         const outcome = tryChange(() => applySimpleChange(config, changes));
         fc.pre(typeof outcome !== "string");
@@ -165,8 +165,8 @@ describe("configuration changes, compared with a model of roles", () => {
 
 describe("safety: successive configurations have no disjoint quorums", () => {
   // Thesis §4.1: overlap between any majority of the old and any majority of the new configuration.
-  test("any quorum before a simple change intersects any quorum after it", () => {
-    fc.assert(
+  test("any quorum before a simple change intersects any quorum after it", async () => {
+    await fc.assert(
       fc.property(settled, changeList, (config, changes) => {
         const outcome = tryChange(() => applySimpleChange(config, changes));
         fc.pre(typeof outcome !== "string");
@@ -177,8 +177,8 @@ describe("safety: successive configurations have no disjoint quorums", () => {
   });
 
   // Thesis §4.3: agreement requires separate majorities of the old and the new configuration.
-  test("any quorum of a joint configuration intersects any quorum before and after it", () => {
-    fc.assert(
+  test("any quorum of a joint configuration intersects any quorum before and after it", async () => {
+    await fc.assert(
       fc.property(settled, changeList, (config, changes) => {
         const joint = tryChange(() => enterJoint(config, true, changes));
         fc.pre(typeof joint !== "string");
@@ -253,8 +253,8 @@ describe("restoring a stored configuration", () => {
     autoLeave: fc.boolean(),
   });
 
-  test("matches etcd's replay of changes, and rejects states that a replay cannot reproduce", () => {
-    fc.assert(
+  test("matches etcd's replay of changes, and rejects states that a replay cannot reproduce", async () => {
+    await fc.assert(
       fc.property(fc.oneof(anyState, settled), (stored) => {
         const replay = tryConfig(() => replayChanges(stored));
         const expected = replay !== undefined && isEquivalent(replay, stored) ? replay : undefined;
@@ -269,8 +269,8 @@ describe("restoring a stored configuration", () => {
     return typeof outcome === "string" ? undefined : outcome.config;
   }
 
-  test("accepts every joint configuration, and reports all its members as added", () => {
-    fc.assert(
+  test("accepts every joint configuration, and reports all its members as added", async () => {
+    await fc.assert(
       fc.property(settled, changeList, fc.boolean(), (config, changes, autoLeave) => {
         const joint = tryChange(() => enterJoint(config, autoLeave, changes));
         fc.pre(typeof joint !== "string");

@@ -61,7 +61,7 @@ describe("the inflight window", () => {
   });
 });
 
-test("the inflight window matches a plain list under random adds and frees", () => {
+test("the inflight window matches a plain list under random adds and frees", async () => {
   const command = fc.oneof(
     {
       weight: 3,
@@ -69,7 +69,7 @@ test("the inflight window matches a plain list under random adds and frees", () 
     },
     { weight: 1, arbitrary: fc.record({ free: fc.integer({ min: -1, max: 6 }) }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 11 }),
       fc.constantFrom(0, 120),

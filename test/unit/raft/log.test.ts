@@ -48,9 +48,9 @@ describe("reading the log", () => {
     expect(() => log.slice(2, 7, Infinity)).toThrow("slice [2, 7) is outside the log [2, 5]");
   });
 
-  test("slice() returns the appended entries, however many are stable or compacted", () => {
+  test("slice() returns the appended entries, however many are stable or compacted", async () => {
     const terms = fc.array(fc.integer({ min: 0, max: 2 }), { minLength: 1, maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(terms, fc.nat(12), fc.nat(12), fc.nat(12), fc.nat(12), fc.nat(100), (steps, ...numbers) => {
         const [a, b, c, d, bytes] = numbers;
         let term = 1;

@@ -42,8 +42,8 @@ function outcomesByCount(
 }
 
 describe("quorum results match a brute-force count", () => {
-  test("for the commit index of a majority", () => {
-    fc.assert(
+  test("for the commit index of a majority", async () => {
+    await fc.assert(
       fc.property(voters, indexes, (members, acked) => {
         const committed = majorityCommitted(members, (voter) => acked[voter]);
         expect(committed).toBe(members.length === 0 ? Infinity : committedByCount(members, acked));
@@ -52,8 +52,8 @@ describe("quorum results match a brute-force count", () => {
     );
   });
 
-  test("for the commit index of a joint configuration", () => {
-    fc.assert(
+  test("for the commit index of a joint configuration", async () => {
+    await fc.assert(
       fc.property(voters, voters, indexes, (incoming, outgoing, acked) => {
         fc.pre(incoming.length > 0);
         const committed = jointCommitted(incoming, outgoing, (voter) => acked[voter]);
@@ -64,8 +64,8 @@ describe("quorum results match a brute-force count", () => {
     );
   });
 
-  test("for the vote result of a majority and of a joint configuration", () => {
-    fc.assert(
+  test("for the vote result of a majority and of a joint configuration", async () => {
+    await fc.assert(
       fc.property(voters, voters, votes, (incoming, outgoing, cast) => {
         const vote = (voter: number): boolean | undefined => cast[voter];
         expect(majorityVote(incoming, vote)).toBe(outcomesByCount([incoming], cast));
@@ -77,8 +77,8 @@ describe("quorum results match a brute-force count", () => {
 });
 
 describe("quorum properties", () => {
-  test("joint quorums are symmetric, and a majority joined with itself or nothing is unchanged", () => {
-    fc.assert(
+  test("joint quorums are symmetric, and a majority joined with itself or nothing is unchanged", async () => {
+    await fc.assert(
       fc.property(voters, voters, indexes, votes, (a, b, acked, cast) => {
         const index = (voter: number): number | undefined => acked[voter];
         const vote = (voter: number): boolean | undefined => cast[voter];
@@ -93,8 +93,8 @@ describe("quorum properties", () => {
   });
 
   // §5.4.1: a committed entry is on a majority, which intersects every majority that elects a leader.
-  test("the commit index never decreases while acknowledged indexes only grow", () => {
-    fc.assert(
+  test("the commit index never decreases while acknowledged indexes only grow", async () => {
+    await fc.assert(
       fc.property(voters, indexes, voters, (members, acked, advanced) => {
         const more = acked.map((index, voter) => (advanced.includes(voter) ? (index ?? 0) + 1 : index));
         const before = majorityCommitted(members, (voter) => acked[voter]);

@@ -121,8 +121,8 @@ describe("encoding matches etcd's bytes", () => {
 });
 
 describe("the Raft codec", () => {
-  test("round-trips entries in as many bytes as entrySize predicts", () => {
-    fc.assert(
+  test("round-trips entries in as many bytes as entrySize predicts", async () => {
+    await fc.assert(
       fc.property(entry, (given) => {
         const written = encodeEntry(given);
         expect(written).toHaveLength(entrySize(given));
@@ -131,8 +131,8 @@ describe("the Raft codec", () => {
     );
   });
 
-  test("round-trips hard states and snapshots", () => {
-    fc.assert(
+  test("round-trips hard states and snapshots", async () => {
+    await fc.assert(
       fc.property(safe, uint64, safe, snapshot, (term, vote, commit, given) => {
         expect(decodeHardState(encodeHardState({ term, vote, commit }))).toEqual({ term, vote, commit });
         expect(decodeSnapshot(encodeSnapshot(given))).toEqual(given);
@@ -140,8 +140,8 @@ describe("the Raft codec", () => {
     );
   });
 
-  test("round-trips messages in as many bytes as messageSize predicts", () => {
-    fc.assert(
+  test("round-trips messages in as many bytes as messageSize predicts", async () => {
+    await fc.assert(
       fc.property(anyMessage, (given) => {
         const written = encodeMessage(given);
         expect(written).toHaveLength(messageSize(given));
@@ -161,8 +161,8 @@ describe("the library writes the same bytes from raft.proto", () => {
     ...(given.data.length > 0 && { data: given.data }),
   });
 
-  test("for entries", () => {
-    fc.assert(
+  test("for entries", async () => {
+    await fc.assert(
       fc.property(entry, (given) => {
         expect(hex(encodeEntry(given))).toBe(hex(library.encodeMessage(EntrySchema, toEntryMessage(given))));
       }),
@@ -170,8 +170,8 @@ describe("the library writes the same bytes from raft.proto", () => {
     );
   });
 
-  test("for messages", () => {
-    fc.assert(
+  test("for messages", async () => {
+    await fc.assert(
       fc.property(anyMessage, (given) => {
         const carried = given.snapshot ?? { index: 0, term: 0, confState: EMPTY_CONF_STATE, data: bytes("") };
         const metadata = {
@@ -228,7 +228,7 @@ describe("invalid input", () => {
     expect(() => encodeMessage(raftMessage(MessageType.storageAppend, 1n, 2n, 1))).toThrow(InvariantError);
   });
 
-  test("a corrupted or truncated message either decodes or throws RefusedError", () => {
+  test("a corrupted or truncated message either decodes or throws RefusedError", async () => {
     const outcome = (given: Uint8Array): unknown => {
       try {
         return decodeMessage(given);
@@ -236,7 +236,7 @@ describe("invalid input", () => {
         return error instanceof RefusedError ? "refused" : error;
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(anyMessage, fc.nat(), fc.nat(255), (given, place, byte) => {
         const written = encodeMessage(given);
         const changed = written.slice();

@@ -95,7 +95,7 @@ async function processKeys(
   const table = new KeyTable(input.tableFile);
   const member = new RetryingMember(input);
   try {
-    for (const untilMs = performance.now() + WORK_MS; performance.now() < untilMs; ) {
+    for (const untilMs = performance.now() + WORK_MS; performance.now() < untilMs;) {
       const rows = table.takeBatch(states, BATCH);
       if (rows.length === 0) break;
       const responses = await sendInParts(member, rows.map(toOperation));

@@ -93,7 +93,7 @@ export function encodeLeaseRecord(id: bigint, ttl: number | undefined): readonly
 
 /** Yields the records of a decrypted piece. @throws RefusedError backup_damaged */
 export function* readRecords(piece: Buffer): Generator<PieceRecord> {
-  for (let at = 0; at < piece.length; ) {
+  for (let at = 0; at < piece.length;) {
     const start = at + HEAD_BYTES;
     const end = start > piece.length ? start : start + piece.readUInt32BE(at + 25);
     const type = RECORD_TYPES[piece.readUInt8(at)];

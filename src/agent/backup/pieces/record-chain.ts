@@ -95,7 +95,7 @@ export class ChainRecorder {
     );
     const { intervalMs } = this.#start;
     const { now, sleep } = this.#io.clock;
-    for (let dueMs = now() + intervalMs; ; ) {
+    for (let dueMs = now() + intervalMs; ;) {
       while (now() < dueMs && this.#open.bytes < PIECE_BYTES.full && this.#end === undefined)
         await sleep(Math.min(POLL_MS, Math.max(0, dueMs - now())));
       dueMs = now() + intervalMs;

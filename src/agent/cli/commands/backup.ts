@@ -196,7 +196,7 @@ async function fetchIntact(
   file: string,
 ): Promise<ListedBackup> {
   let hasSkipped = false;
-  for (let backups = await readDestination(access, target); backups.length > 0; ) {
+  for (let backups = await readDestination(access, target); backups.length > 0;) {
     const chosen = chooseListed(backups, target, access.location, "--time");
     // Any backup with the wanted revision has the same keys. For a time, an older backup is only tried out.
     const isTrial = hasSkipped && target.revision === undefined;

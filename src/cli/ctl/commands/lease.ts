@@ -123,7 +123,7 @@ export const leaseKeepAlive = command({
   flags: { once: boolean("renew the lease once and exit") },
   async run(session, args, { once }) {
     const id = parseLeaseId(getSingleArgument(args, "lease keep-alive command needs lease ID as argument"));
-    for (let expiresAt = Number.POSITIVE_INFINITY; Date.now() < expiresAt; ) {
+    for (let expiresAt = Number.POSITIVE_INFINITY; Date.now() < expiresAt;) {
       const response = await session
         .call(RENEW, { ID: id })
         .catch((error: unknown) => (canReopen(error) ? undefined : failWith(ExitCode.badConnection)(error)));

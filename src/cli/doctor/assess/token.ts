@@ -65,12 +65,7 @@ export type TokenFacts =
 
 /** The reason why a listening service cannot be used: a scheme mismatch, a certificate problem or an HTTP proxy. */
 export type ServiceObstacle =
-  | "tls"
-  | "noTls"
-  | "wantsCertificate"
-  | "authority"
-  | "memberAuthority"
-  | "proxy";
+  "tls" | "noTls" | "wantsCertificate" | "authority" | "memberAuthority" | "proxy";
 
 const TRUST_CA = "set SSL_CERT_FILE to the CA's file in the member's environment";
 const TRUST_UNKNOWN = unchecked(

@@ -156,7 +156,7 @@ const TOTAL_PAUSE_MS_MAX = 5000;
  */
 export function withRateLimitRetry(service: TokenService): TokenService {
   const request: TokenService["http"]["request"] = async (...args) => {
-    for (let leftMs = TOTAL_PAUSE_MS_MAX; ; ) {
+    for (let leftMs = TOTAL_PAUSE_MS_MAX; ;) {
       const response = await service.http.request(...args);
       const pauseMs = Math.max(Number(response.headers["retry-after"]), 1) * 1000;
       leftMs -= pauseMs;

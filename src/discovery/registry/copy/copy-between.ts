@@ -11,8 +11,7 @@ import { EtcdLocation, EtcdTarget, openEtcdSource } from "./etcd-copy.ts";
 import { openSqliteSource, SqliteTarget } from "./sqlite-copy.ts";
 
 export type RegistryAddress =
-  | EtcdStoreOptions
-  | { readonly file: string; readonly purpose: "backup" | "registry" };
+  EtcdStoreOptions | { readonly file: string; readonly purpose: "backup" | "registry" };
 
 /**
  * Copies a registry between two addresses.

@@ -131,7 +131,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.#handler.restoreWindow();
     // HTTP/2 has no use for a half-open connection.
     socket.allowHalfOpen = false;
-    socket.on("data", (chunk) => this.#read(chunk));
+    socket.on("data", (chunk: Buffer) => this.#read(chunk));
     socket.on("drain", () => this.#handleDrain());
     socket.on("error", (error) => host.onError(this, error));
     socket.on("close", () => {

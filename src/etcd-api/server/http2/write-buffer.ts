@@ -62,7 +62,7 @@ export class WriteBuffer {
       this.#at = at;
       return;
     }
-    for (let from = 0; from < length; ) {
+    for (let from = 0; from < length;) {
       const count = Math.min(length - from, this.#slab.length - this.#at || SLAB_BYTES);
       this.#reserve(count);
       this.#slab.set(count === length ? bytes : bytes.subarray(from, from + count), this.#at);

@@ -128,7 +128,7 @@ export class KeyIndex {
    */
   *countAt(start: string, end: string | undefined, view: RevisionView, meter: StepMeter): Steps<number> {
     let count = 0;
-    for (let from: string | undefined = start; from !== undefined; ) {
+    for (let from: string | undefined = start; from !== undefined;) {
       if (end !== undefined) this.#seek(end);
       const last = end === undefined ? this.#chunks.length : this.#chunk;
       const lastEnd = end === undefined ? 0 : this.#at;

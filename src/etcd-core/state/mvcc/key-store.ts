@@ -121,7 +121,7 @@ export class KeyStore {
     meter: StepMeter,
     visit: (history: KeyHistory, at: number) => boolean,
   ): Steps<void> {
-    for (let next: string | undefined = start; next !== undefined; ) {
+    for (let next: string | undefined = start; next !== undefined;) {
       const from: string = next;
       next = undefined;
       this.index.visit(from, end, (history) => {

@@ -347,7 +347,7 @@ export class TreeStore {
   #find(clean: string): TreeNode | V2Error {
     let node = this.#root;
     if (clean === "/") return node;
-    for (let start = 1; start !== 0; ) {
+    for (let start = 1; start !== 0;) {
       const end = clean.indexOf("/", start);
       if (node.children === undefined) return this.#error("notDirectory", node.path);
       const child = node.children.entries.get(end === -1 ? clean.slice(start) : clean.slice(start, end));

@@ -222,7 +222,7 @@ export class FileContents implements BackendContents {
 
   *revisions(fromMain = 0, lifetime: ValueLifetime = "owned"): Generator<StoredRevision> {
     const first = withSqliteErrors(this.#path, () => this.#numberFrom.get(fromMain, 0));
-    for (let next = first ?? Number.MAX_SAFE_INTEGER; ; ) {
+    for (let next = first ?? Number.MAX_SAFE_INTEGER; ;) {
       const from = next;
       this.#beforeSlice();
       const slice = withSqliteErrors(this.#path, () => this.#slice(from));
@@ -236,7 +236,7 @@ export class FileContents implements BackendContents {
   }
 
   *revisionSizes(): Generator<RevisionSize> {
-    for (let next = 0; ; ) {
+    for (let next = 0; ;) {
       this.#beforeSlice();
       const from = next;
       const row = withSqliteErrors(this.#path, () => this.#sizes.get(from, SLICE_ROWS_MAX));

@@ -6,7 +6,7 @@
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { nanoid } from "nanoid";
-import { EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { startThread } from "#lib/start-thread.ts";
 import type { BackendView, BboltStream, SqliteStream } from "../backend.ts";
 import { getGenerationPath } from "../generations.ts";
@@ -55,9 +55,13 @@ export class SqliteView implements BackendView {
     worker.on("message", settle);
     // A view only reads, so the node can continue without it. Closing it releases the writer from the barrier.
     worker.on("error", (cause) => {
-      this.#failure = new EnvironmentError("view_failed", `cannot read the v3 database: ${cause.message}`, {
-        cause,
-      });
+      this.#failure = new EnvironmentError(
+        "view_failed",
+        `cannot read the v3 database: ${getErrorMessage(cause)}`,
+        {
+          cause,
+        },
+      );
       this.close();
     });
   }

@@ -3,8 +3,7 @@ import type { EnvironmentError } from "#lib/errors.ts";
 import { fromSqliteFailure, type SqliteFailure } from "./sqlite-failure.ts";
 
 export type ThreadReply<T> =
-  | { readonly call: number; readonly value: T }
-  | { readonly call: number; readonly failure: SqliteFailure };
+  { readonly call: number; readonly value: T } | { readonly call: number; readonly failure: SqliteFailure };
 
 export class ThreadCalls<T> {
   readonly #pending = new Map<number, PromiseWithResolvers<T>>();

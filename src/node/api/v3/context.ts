@@ -16,12 +16,7 @@ import type { V3Operations } from "./v3-node.ts";
 export const GRPC_OVERHEAD_BYTES = 512 * 1024;
 
 type Setting =
-  | "bcryptCost"
-  | "maxTxnOps"
-  | "watchProgressMs"
-  | "quotaBytes"
-  | "stopGrpcOnDefrag"
-  | "slowCallMs";
+  "bcryptCost" | "maxTxnOps" | "watchProgressMs" | "quotaBytes" | "stopGrpcOnDefrag" | "slowCallMs";
 
 export interface V3ApiOptions extends Pick<V3Config, Setting> {
   readonly operations: V3Operations;

@@ -47,7 +47,7 @@ export class ByteQueue {
       return view;
     }
     const copy = new Uint8Array(count);
-    for (let filled = 0; filled < count; ) {
+    for (let filled = 0; filled < count;) {
       const chunk = this.#first();
       const part = chunk.subarray(this.#offset, this.#offset + count - filled);
       copy.set(part, filled);

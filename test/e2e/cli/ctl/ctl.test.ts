@@ -25,9 +25,10 @@ describe("etcdctl 3.5 against a quorate node", () => {
 
 test.concurrent.for(scripts)("quorate ctl matches etcdctl on the script $name", async (script, context) => {
   const [lab, etcd] = openLab(context, etcd35);
+  const ctl = await sharedCtl(lab);
   const [theirs, own] = await Promise.all([
     getReferenceTranscript(lab, etcd, script),
-    runScript(lab, "ctl", { ...etcd, version: "its-own" }, await sharedCtl(lab), script),
+    runScript(lab, "ctl", { ...etcd, version: "its-own" }, ctl, script),
   ]);
   const { expected, actual } = pairTranscripts(
     script,

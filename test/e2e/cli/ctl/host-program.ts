@@ -76,7 +76,7 @@ function openOutput(file: string): Writable {
   return new Writable({
     write(chunk: Uint8Array, _encoding, done) {
       try {
-        for (let at = 0; at < chunk.length; ) at += writeSync(fd, chunk, at);
+        for (let at = 0; at < chunk.length;) at += writeSync(fd, chunk, at);
         done();
       } catch (error) {
         done(error as Error);

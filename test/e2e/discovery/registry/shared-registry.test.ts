@@ -74,8 +74,9 @@ test("front ends agree, delete expired tokens every --gc-interval, and report a 
   await store.program.waitForOutput(READY);
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [store.clientUrl], "3", ...args);
   const flags = ["--store=etcd", `--store-endpoints=${store.clientUrl}`];
+  const dnsPort = await getFreePort();
   const [a, b] = await Promise.all([
-    Quorate.start(lab, { flags: [...flags], dns: `127.0.0.1:${await getFreePort()}` }),
+    Quorate.start(lab, { flags: [...flags], dns: `127.0.0.1:${dnsPort}` }),
     Quorate.start(lab, { flags: [...flags, "--token-ttl=1s", "--gc-interval=1s"] }),
   ]);
 

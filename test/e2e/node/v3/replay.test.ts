@@ -191,7 +191,7 @@ async function revokeShortLeases(member: Member): Promise<void> {
  * only root sends transactions.
  */
 async function makeHistory(member: Member, looksInside: boolean): Promise<void> {
-  const requests = fc.sample(fc.oneof(keyRequest, keyRequest, authRequest), REQUESTS);
+  const requests = await fc.sample(fc.oneof(keyRequest, keyRequest, authRequest), { numRuns: REQUESTS });
   const half = requests.slice(0, REQUESTS / 2);
   for (const request of half) await post(member, request);
   await compact(member);

@@ -19,7 +19,7 @@ const OWN_NODE = process.execPath;
 const systemNode = findProgram("node", ["/usr/local/bin", "/usr/bin"]);
 const NODES = systemNode.type === "found" ? [OWN_NODE, systemNode.value] : [OWN_NODE];
 const VERSION = /^quorate \d\S+$/m;
-const TOO_OLD = "quorate needs Node 22.21 or newer";
+const TOO_OLD = "quorate needs Node 26 or newer";
 
 const PAGE = readFileSync(join(ROOT, "docs/start/testing.md"), "utf8");
 const JEST_EXAMPLE = /^\/\/ greeting\.test\.js\n[^]*?(?=^```)/m.exec(PAGE)?.[0] ?? "";

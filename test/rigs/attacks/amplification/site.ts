@@ -202,7 +202,7 @@ async function growUntilLevel(
   bytesMax: number,
   step: () => Promise<number>,
 ): Promise<number> {
-  for (let grown = 0; ; ) {
+  for (let grown = 0; ;) {
     const now = await step();
     if (now > bytesMax || now - grown < stepBytes) return Math.max(now, grown);
     grown = now;

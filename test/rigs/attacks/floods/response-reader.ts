@@ -42,7 +42,7 @@ function* parseHttp(onStatus: (status: number) => void, onEnd: () => void): Pars
     const head = yield { until: "\r\n\r\n" };
     onStatus(Number(head.slice(9, 12)));
     yield { skip: Number(/^content-length: (\d+)/im.exec(head)?.[1] ?? 0) };
-    for (let hasChunks = /^transfer-encoding: chunked/im.test(head); hasChunks; ) {
+    for (let hasChunks = /^transfer-encoding: chunked/im.test(head); hasChunks;) {
       const length = Number.parseInt(yield { until: "\r\n" }, 16);
       yield { skip: length + 2 };
       hasChunks = length > 0;

@@ -92,7 +92,7 @@ export async function repeatRegistrations(client: AttackerClient): Promise<void>
 export async function writeToWatchedTokens(client: AttackerClient): Promise<void> {
   const struck = Promise.withResolvers<void>();
   const registerProxies = async (token: string): Promise<void> => {
-    for (let isAccepted = true; isAccepted; ) {
+    for (let isAccepted = true; isAccepted;) {
       const id = makeId();
       const from = pickSpreadAddress(randomInt(50));
       isAccepted = (await client.send(from, `PUT /${token}/${id}`, `value=p=http://h${id}:1`)) !== undefined;

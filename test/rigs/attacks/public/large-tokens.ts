@@ -143,7 +143,7 @@ export async function createSignedTokens(
     const first = await create(report);
     if (first === undefined) continue;
     const keys: [TokenKey, ...TokenKey[]] = [first];
-    for (let rejections = 0; keys.length < count && rejections < REJECTIONS_MAX; ) {
+    for (let rejections = 0; keys.length < count && rejections < REJECTIONS_MAX;) {
       const key = await create(report);
       rejections = key === undefined ? rejections + 1 : 0;
       if (key !== undefined) keys.push(key);
@@ -160,7 +160,7 @@ export async function fillWithAnnouncements(
   from: string,
   key: TokenKey,
 ): Promise<void> {
-  for (let isAccepted = true; isAccepted; )
+  for (let isAccepted = true; isAccepted;)
     isAccepted = await post(client, from, key, {
       purpose: "announcement",
       time: Date.now(),

@@ -33,7 +33,7 @@ export class Administrator {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    for (let step = this.#steps.next().value; !signal.aborted; ) {
+    for (let step = this.#steps.next().value; !signal.aborted;) {
       if (step.type === "pause") await pause(this.#random.below(REST_MS), signal);
       const stepResult: StepResult =
         step.type === "pause" ? { type: "unknown" } : await this.#send(toRequest(step), signal);

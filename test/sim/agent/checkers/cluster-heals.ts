@@ -12,7 +12,7 @@ export async function checkHealing(world: World): Promise<void> {
   const operator = new Operator(world, "dave");
   const isHealthy = (): boolean => findHealthProblem(world) === undefined;
   let command: Command = {};
-  for (const untilMs = time.now + HEALING_MS; time.now < untilMs; ) {
+  for (const untilMs = time.now + HEALING_MS; time.now < untilMs;) {
     repairMachines(world);
     addMachines(world, world.leaders[0]);
     if (await world.waitFor(isHealthy, world.leaders.length === 0 ? 3000 : 10_000))

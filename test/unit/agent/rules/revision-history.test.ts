@@ -18,9 +18,9 @@ test("a revision may be compacted once it is a period old, and not before", () =
   expect(history.advance(150_000, 40)).toBe(40);
 });
 
-test("the revision that was current a period ago always stays readable", () => {
+test("the revision that was current a period ago always stays readable", async () => {
   const steps = fc.array(fc.tuple(fc.nat(20_000), fc.nat(50)), { maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (changes) => {
       const history = new RevisionHistory({ mode: "periodic", periodMs: 60_000 });
       const past = [{ atMs: 0, revision: 0 }];

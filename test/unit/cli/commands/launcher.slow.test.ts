@@ -93,11 +93,11 @@ test("bin/quorate uses the Node that startCluster offers, unless that one is too
   const offered = { ...withSystemNode("18.20.4").env, QUORATE_NODE: process.execPath };
   expect(await run(launcher, [], { env: offered })).toMatchObject({ stdout: "offered" });
   write("old", "#!/bin/sh\necho v20.19.0\n");
-  const old = { ...withSystemNode("24.9.0").env, QUORATE_NODE: join(folder, "old") };
+  const old = { ...withSystemNode("26.0.0").env, QUORATE_NODE: join(folder, "old") };
   expect(await run(launcher, [], { env: old })).toMatchObject({ stdout: "system\n" });
 });
 
-test.each(["22.21.0", "22.22.1", "24.9.0", "24.10.0", "26.10.0", "100.0.0"])(
+test.each(["26.0.0", "26.10.0", "27.1.0", "100.0.0"])(
   "bin/quorate and the setup use a system's Node %s",
   async (version) => {
     expect(await run(launcher, [], withSystemNode(version))).toMatchObject({ code: 0, stdout: "system\n" });
@@ -105,12 +105,12 @@ test.each(["22.21.0", "22.22.1", "24.9.0", "24.10.0", "26.10.0", "100.0.0"])(
   },
 );
 
-test.each(["8.17.0", "18.20.4", "20.19.0", "22.9.0", "22.17.1", "22.20.0", "23.11.0", "24.8.0"])(
+test.each(["8.17.0", "18.20.4", "20.19.0", "22.22.1", "24.10.0", "25.9.0"])(
   "bin/quorate and the setup reject a system's Node %s",
   async (version) => {
     expect(await run(launcher, [], withSystemNode(version))).toMatchObject({
       code: 1,
-      stderr: `quorate needs Node 22.21 or newer (but not 23 to 24.8), and found v${version}: install a newer Node, or use quorate's .deb or archive, which include one\n`,
+      stderr: `quorate needs Node 26 or newer, and found v${version}: install a newer Node, or use quorate's .deb or archive, which include one\n`,
     });
     expect(isSupported(version)).toBe(false);
   },
@@ -129,6 +129,6 @@ test("bin/quorate says in one line that there is no Node", async () => {
   const { stdout: readlink } = await run("sh", ["-c", "command -v readlink"]);
   symlinkSync(readlink.trim(), join(folder, "path/readlink"));
   const { code, stderr } = await run(launcher, [], { env: { PATH: join(folder, "path") } });
-  expect(stderr).toMatch(/^quorate needs Node 22.21 .* found none: install .*\n$/);
+  expect(stderr).toMatch(/^quorate needs Node 26 .* found none: install .*\n$/);
   expect(code).toBe(1);
 });

@@ -7,7 +7,7 @@ import { type CommandResult, serveHttp } from "#test/unit/cli/support/command.ts
 import { FakeClone } from "#test/unit/scripts/support/fake-clone.ts";
 
 const OLD = "18.20.4";
-const NEW = "24.10.0";
+const NEW = "26.1.0";
 const BUILT = "dist/index.d.ts";
 const BUNDLER = "node_modules/@rolldown/binding-any";
 const LINK = "node_modules/.bin/node";

@@ -1,6 +1,6 @@
 /** Runs ctl in this process, against a server that gives fixed responses. */
 import { once } from "node:events";
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { readFlags } from "#cli/ctl/command-line/etcdctl-dialect.ts";
@@ -21,7 +21,7 @@ async function ctl(
   responses: (Uint8Array | RpcError)[] = [],
   variables = {},
 ): Promise<[number, string]> {
-  const server = createServer().on("stream", (stream) => {
+  const server = createServer().on("stream", (stream: ServerHttp2Stream) => {
     const response = responses.shift() ?? new RpcError(Code.unknown, "no response is left");
     const [code, message] = response instanceof RpcError ? [response.code, response.message] : [0, ""];
     stream

@@ -18,9 +18,10 @@ vi.mock("#discovery/acme/renewal-info.ts", () => ({ fetchRenewalTime: () => Prom
 const HOST = "discovery.example.com";
 const DAY_MS = 86_400_000;
 const order = vi.mocked(orderCertificate);
-const otherKey = String(
-  generateKeyPairSync("ec", { namedCurve: "prime256v1" }).privateKey.export({ type: "pkcs8", format: "pem" }),
-);
+const otherKey = generateKeyPairSync("ec", { namedCurve: "prime256v1" }).privateKey.export({
+  type: "pkcs8",
+  format: "pem",
+});
 
 function certificateFor(key: string, host = HOST, fromDays = -1, toDays = 89): Promise<string> {
   const at = (days: number): Date => new Date(Date.now() + days * DAY_MS);

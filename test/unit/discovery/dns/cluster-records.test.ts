@@ -63,8 +63,8 @@ const cluster = fc
 const labels = fc.constantFrom("id" as const, "name" as const);
 
 describe("a cluster's records, for any registrations,", () => {
-  test("have at most one server and one client SRV name, both of the same scheme, beside those of confd", () => {
-    fc.assert(
+  test("have at most one server and one client SRV name, both of the same scheme, beside those of confd", async () => {
+    await fc.assert(
       fc.property(cluster, labels, (given, style) => {
         const names = buildClusterRecords(toPublishedCluster(given), { ...site, labels: style }).flatMap(
           (set) => (set.type === "SRV" ? [set.name.split(".")[0]] : []),
@@ -79,8 +79,8 @@ describe("a cluster's records, for any registrations,", () => {
     );
   });
 
-  test("form unique, non-empty sets with valid names and no duplicates", () => {
-    fc.assert(
+  test("form unique, non-empty sets with valid names and no duplicates", async () => {
+    await fc.assert(
       fc.property(cluster, labels, (given, style) => {
         const sets = buildClusterRecords(toPublishedCluster(given), { ...site, labels: style });
         const keys = sets.map((set) => `${set.name.toLowerCase()} ${set.type}`);
@@ -98,8 +98,8 @@ describe("a cluster's records, for any registrations,", () => {
     );
   });
 
-  test("have an address for every generated SRV target, and for no other name than client.DOMAIN", () => {
-    fc.assert(
+  test("have an address for every generated SRV target, and for no other name than client.DOMAIN", async () => {
+    await fc.assert(
       fc.property(cluster, labels, (given, style) => {
         const sets = buildClusterRecords(toPublishedCluster(given), { ...site, labels: style });
         const advertised = given.members.flatMap((member) => member.peerUrls.join(" ").toLowerCase());
@@ -119,8 +119,8 @@ describe("a cluster's records, for any registrations,", () => {
     );
   });
 
-  test("all have a short TTL until the token is complete, and afterwards a long one unless clients read them", () => {
-    fc.assert(
+  test("all have a short TTL until the token is complete, and afterwards a long one unless clients read them", async () => {
+    await fc.assert(
       fc.property(cluster, (given) => {
         for (const { name, ttl } of buildClusterRecords(toPublishedCluster(given), site)) {
           const longTtl = /^(?:client\.|_etcd(?:-client|v3|\.))/.test(name) ? 30 : 300;

@@ -10,9 +10,9 @@ function drain(reader: DnsFrameReader): Buffer[] {
   return messages;
 }
 
-test("the frame reader returns messages unchanged, however the stream is split", () => {
+test("the frame reader returns messages unchanged, however the stream is split", async () => {
   const bytes = fc.uint8Array({ maxLength: 600 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(bytes, { maxLength: 20 }),
       fc.array(fc.integer({ min: 1, max: 700 })),

@@ -77,8 +77,8 @@ function getRecordData(record: dnsPacket.Answer): unknown {
 }
 
 describe("a written message", () => {
-  test("is decoded to the same records by dns-packet and dns2", () => {
-    fc.assert(
+  test("is decoded to the same records by dns-packet and dns2", async () => {
+    await fc.assert(
       fc.property(fc.array(set, { maxLength: 8 }), (sets) => {
         const writer = new MessageWriter(header, 65_535);
         writer.writeQuestion("example.COM", TYPE.SRV);
@@ -111,8 +111,8 @@ describe("a written message", () => {
     );
   });
 
-  test("never exceeds its limit, and a set that does not fit leaves no trace", () => {
-    fc.assert(
+  test("never exceeds its limit, and a set that does not fit leaves no trace", async () => {
+    await fc.assert(
       fc.property(fc.array(set, { maxLength: 12 }), fc.integer({ min: 100, max: 900 }), (sets, bytesMax) => {
         const writer = new MessageWriter(header, bytesMax);
         writer.writeQuestion("example.com", TYPE.A);

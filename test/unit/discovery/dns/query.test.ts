@@ -20,8 +20,8 @@ const shape = fc.record({
 });
 
 describe("a well-formed query", () => {
-  test("is read as dns-packet reads it, and its head agrees", () => {
-    fc.assert(
+  test("is read as dns-packet reads it, and its head agrees", async () => {
+    await fc.assert(
       fc.property(shape, (given) => {
         const message = buildDnsQuery(given);
         const ours = readQuery(message);

@@ -22,7 +22,7 @@ test("the server keeps answering after random datagrams", async () => {
   const datagrams = fc.oneof(mutated, fc.uint8Array({ maxLength: 600 }));
   const rounds = fc.array(datagrams, { minLength: 100, maxLength: 100 });
   let sent = 0;
-  for (const round of fc.sample(rounds, 300)) {
+  for (const round of await fc.sample(rounds, { numRuns: 300 })) {
     for (const datagram of round) {
       await client.send(datagram);
       sent++;

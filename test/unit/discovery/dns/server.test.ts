@@ -248,7 +248,7 @@ describe("the DNS server fails to start", () => {
 
 test("the server keeps answering after random bytes over TCP", async () => {
   const { at, dns } = await start();
-  for (const bytes of fc.sample(fc.uint8Array({ minLength: 1, maxLength: 3000 }), 500)) {
+  for (const bytes of await fc.sample(fc.uint8Array({ minLength: 1, maxLength: 3000 }), { numRuns: 500 })) {
     const client = await TcpClient.open(at);
     client.socket.write(bytes);
     client.socket.end();

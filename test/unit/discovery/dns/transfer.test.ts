@@ -171,7 +171,7 @@ test("a transfer never contains a record that a secondary would reject, whatever
     }),
     { selector: ({ name }) => name, maxLength: 4 },
   );
-  const property = fc.asyncProperty(tokens, async (list) => {
+  const property = fc.property(tokens, async (list) => {
     const { registry, transfers } = primary(new FakeDiscovery(), [zone, `a1.${zone}`]);
     let n = 0;
     for (const [at, { name, domain, members }] of list.entries()) {

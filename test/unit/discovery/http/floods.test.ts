@@ -1,5 +1,8 @@
 /** Input that is cheap to send and expensive to parse. */
+
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import type { Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { createEchoMethods } from "#test/unit/etcd-api/server/support/echo.ts";
 import { grpcHeaders, headers } from "#test/unit/etcd-api/server/support/frames.ts";
@@ -10,17 +13,31 @@ const chunked = (line: string): string => `${line} HTTP/1.1\r\nHost: q\r\nTransf
 const CHUNK = "1\r\na\r\n";
 const LAST_CHUNK = "0\r\n\r\n";
 
+/** Sends each chunk by itself, because Node joins the chunks of one read. */
+async function trickle({ socket }: { readonly socket: Socket }, count: number): Promise<void> {
+  socket.setNoDelay();
+  for (let sent = 0; sent < count && socket.writable; sent++) {
+    socket.write(CHUNK);
+    await nextTurn();
+  }
+}
+
 test("a body in thousands of chunks closes its connection", async () => {
   const wire = await (await openServer()).connect();
-  wire.write(chunked("POST /new") + CHUNK.repeat(5000) + LAST_CHUNK);
+  wire.write(chunked("POST /new"));
+  await trickle(wire, 5000);
+  wire.write(LAST_CHUNK);
   await expect(wire.waitFor(/[0-9a-f]{32}/)).rejects.toThrow("closed");
 });
 
 test("the chunk limit accepts a few hundred chunks, and still applies after the response is sent", async () => {
   const wire = await (await openServer()).connect();
-  wire.write(`${chunked("POST /new")}${CHUNK.repeat(500)}${LAST_CHUNK}${chunked("GET /health")}`);
+  wire.write(chunked("POST /new"));
+  await trickle(wire, 500);
+  wire.write(LAST_CHUNK + chunked("GET /health"));
   await wire.waitFor(/[0-9a-f]{32}.*OK$/s);
-  wire.write(CHUNK.repeat(5000) + LAST_CHUNK + chunked("GET /nothing"));
+  await trickle(wire, 5000);
+  wire.write(LAST_CHUNK + chunked("GET /nothing"));
   await expect(wire.waitFor(/404 Not Found/)).rejects.toThrow("closed");
 });
 

@@ -49,7 +49,7 @@ export interface Frame {
 /** Parses the complete frames at the start of `received`. */
 export function parseFrames(received: Buffer): readonly Frame[] {
   const frames: Frame[] = [];
-  for (let at = 0; at + 9 <= received.length; ) {
+  for (let at = 0; at + 9 <= received.length;) {
     const end = at + 9 + received.readUIntBE(at, 3);
     if (end > received.length) break;
     frames.push({

@@ -61,7 +61,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       requireOpen(createCluster(rules(), token(n), { size: 3 }, { now, nextIndex: createdIndex }));
     const listAll = async (): Promise<TokenCluster[]> => {
       const all: TokenCluster[] = [];
-      for (let cursor: string | undefined = "0"; cursor !== undefined; ) {
+      for (let cursor: string | undefined = "0"; cursor !== undefined;) {
         const { clusters, next } = await store.readPage({ cursor });
         all.push(...clusters);
         cursor = next;

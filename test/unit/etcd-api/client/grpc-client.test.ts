@@ -23,7 +23,7 @@ type Handler = (stream: ServerHttp2Stream, turn: number, headers: IncomingHttpHe
 /** Starts a server with this handler, and returns its endpoint. */
 async function serve(handler: Handler, port = 0): Promise<string> {
   let turn = 0;
-  const server = createServer().on("stream", (stream, headers) => {
+  const server = createServer().on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     stream.on("error", () => undefined);
     handler(stream, turn++, headers);
   });

@@ -132,14 +132,14 @@ test("a new proxy recognizes its founders' cluster, even if only one of them is 
   expect(choose(undefined, "a=9/abc b c", "", { foundersId: 7n })).toBe("9/abc");
 });
 
-test("whatever the peers answer, a proxy changes its ID only when nobody has the old one, and never for one member", () => {
+test("whatever the peers answer, a proxy changes its ID only when nobody has the old one, and never for one member", async () => {
   const cluster = fc.tuple(fc.constantFrom(7, 8, 9), fc.subarray("abcd".split(""), { minLength: 1 }));
   const answer = fc.option(cluster.map(([id, urls]) => `=${id}/${urls.join("")}`));
   const answers = fc
     .dictionary(fc.constantFrom(..."abcdAB".split("")), answer)
     .map((all) => Object.entries(all).map(([url, text]) => url + (text ?? "")))
     .map((words) => words.join(" "));
-  fc.assert(
+  await fc.assert(
     fc.property(answers, answers, (saved, listed) => {
       expect(choose(7, saved, listed)).toMatch(
         `${saved}${listed}`.includes("=7") ? /^7/ : /^(?:refuse|[89]\/\w\w)/,

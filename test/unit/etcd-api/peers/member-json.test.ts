@@ -38,8 +38,8 @@ test("member contexts are encoded byte for byte as in Go", () => {
   expect(utf8Decode(encodePromoteContext(7n))).toBe('{"id":7,"peerURLs":null,"isPromote":true}');
 });
 
-test("a member context round-trips, including ids beyond 2^53", () => {
-  fc.assert(
+test("a member context round-trips, including ids beyond 2^53", async () => {
+  await fc.assert(
     fc.property(member, (each) => {
       expect(decodeContext(encodeMemberContext(each))).toEqual({ member: each, isPromote: false });
     }),
@@ -63,8 +63,8 @@ test.each(["", "[]", "1", '{"id":"1"}', '{"id":-1}', '{"id":1.5}', '{"peerURLs":
   },
 );
 
-test("a member list round-trips, sorted numerically by id", () => {
-  fc.assert(
+test("a member list round-trips, sorted numerically by id", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(member, { selector: ({ id }) => id }), (members) => {
       const listed = parseMembers(renderMembers(members));
       expect(listed).toEqual(members.toSorted((a, b) => (a.id < b.id ? -1 : 1)));

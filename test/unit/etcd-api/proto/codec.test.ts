@@ -77,9 +77,9 @@ function anyMessage(schema: DescMessage, depth = 0): fc.Arbitrary<Pair<Record<st
   });
 }
 
-test.each(SCHEMAS)("$typeName encodes as protobufjs does, and decodes back", (schema) => {
+test.each(SCHEMAS)("$typeName encodes as protobufjs does, and decodes back", async (schema) => {
   const type = parsed.lookupType(schema.typeName);
-  fc.assert(
+  await fc.assert(
     fc.property(anyMessage(schema), ({ ours, theirs }) => {
       const bytes = encodeMessage(schema, ours);
       expect(toHex(bytes)).toBe(toHex(type.encode(theirs).finish()));
@@ -101,8 +101,8 @@ test("a result with stored KeyValues has the bytes of etcd's response", () => {
   );
 });
 
-test("a string keeps its bytes through decoding and encoding, even if they are not valid UTF-8", () => {
-  fc.assert(
+test("a string keeps its bytes through decoding and encoding, even if they are not valid UTF-8", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 100 }), (name) => {
       const bytes = Uint8Array.of(0x0a, name.length, ...name);
       const request = decodeMessage(rpc.AuthUserGetRequestSchema, bytes);
@@ -196,8 +196,8 @@ describe("decodeMessage throws nothing but malformed_message", () => {
   }
   const anySchema = fc.constantFrom(...SCHEMAS.filter(({ fields }) => fields.length > 0));
 
-  test("for arbitrary bytes", () => {
-    fc.assert(
+  test("for arbitrary bytes", async () => {
+    await fc.assert(
       fc.property(anySchema, fc.uint8Array({ maxLength: 60 }), (schema, bytes) => {
         expect(findOtherError(schema, bytes)).toBeUndefined();
       }),
@@ -205,11 +205,11 @@ describe("decodeMessage throws nothing but malformed_message", () => {
     );
   });
 
-  test("for valid messages that are truncated, damaged, or have a number padded to many bytes", () => {
+  test("for valid messages that are truncated, damaged, or have a number padded to many bytes", async () => {
     const valid = anySchema.chain((schema) =>
       anyMessage(schema).map(({ ours }) => ({ schema, bytes: encodeMessage(schema, ours) })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(valid, fc.nat(), fc.nat(255), fc.nat(9), ({ schema, bytes }, position, byte, padding) => {
         fc.pre(bytes.length > 0);
         const at = position % bytes.length;

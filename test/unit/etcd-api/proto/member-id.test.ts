@@ -32,8 +32,8 @@ test("the ID of a member added at run time depends on the time", () => {
   );
 });
 
-test("a member ID is the start of node:crypto's SHA-1, for any text", () => {
-  fc.assert(
+test("a member ID is the start of node:crypto's SHA-1, for any text", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "grapheme" }), (text) => {
       const expected = createHash("sha1").update(text).digest().readBigUInt64BE();
       expect(computeMemberId([text], "")).toBe(expected);

@@ -15,8 +15,8 @@ test("an entry without data decodes as an empty payload", () => {
   expect(decodePayload(new Uint8Array(0))).toEqual({ type: "empty" });
 });
 
-test("a v2 request decodes the same bare and inside an InternalRaftRequest", () => {
-  fc.assert(
+test("a v2 request decodes the same bare and inside an InternalRaftRequest", async () => {
+  await fc.assert(
     fc.property(anyRequest, fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (given, id) => {
       const bare = encodeRequest(given);
       expect(decodePayload(bare)).toEqual({ type: "v2", request: given });
@@ -54,7 +54,7 @@ test("a v3 payload decodes with its request ID and operation name", () => {
   expect(decodePayload(bytes("a206020801"))).toMatchObject({ type: "v3", id: 1n, name: "" });
 });
 
-test("decodePayload either decodes arbitrary bytes or throws RefusedError", () => {
+test("decodePayload either decodes arbitrary bytes or throws RefusedError", async () => {
   const read = (data: Uint8Array): unknown => {
     try {
       return decodePayload(data);
@@ -62,7 +62,7 @@ test("decodePayload either decodes arbitrary bytes or throws RefusedError", () =
       return error instanceof RefusedError ? error : new Error("not refused", { cause: error });
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (data) => {
       expect(read(data)).not.toMatchObject({ message: "not refused" });
     }),

@@ -20,8 +20,8 @@ describe("the v2 request codec", () => {
     expect(hex(encodeRequest(update))).toBe(more.replaceAll(" ", ""));
   });
 
-  test("round-trips any request", () => {
-    fc.assert(
+  test("round-trips any request", async () => {
+    await fc.assert(
       fc.property(anyRequest, (given) => {
         expect(decodeRequest(encodeRequest(given))).toEqual(given);
       }),

@@ -2,8 +2,8 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Slab } from "#etcd-api/proto/slab.ts";
 
-test("Slab copies stay intact when later copies are made", () => {
-  fc.assert(
+test("Slab copies stay intact when later copies are made", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 40 })), (given) => {
       const slab = new Slab(128);
       const copies = given.map((bytes) => slab.copy(bytes));

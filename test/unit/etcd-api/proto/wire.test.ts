@@ -35,8 +35,8 @@ describe("protobuf varints", () => {
     );
   });
 
-  test("round-trip any safe integer, in the size that getVarintSize predicts", () => {
-    fc.assert(
+  test("round-trip any safe integer, in the size that getVarintSize predicts", async () => {
+    await fc.assert(
       fc.property(safe, (value) => {
         const writer = new Writer();
         writer.uint(1, value);
@@ -46,8 +46,8 @@ describe("protobuf varints", () => {
     );
   });
 
-  test("round-trip any signed or unsigned 64-bit number", () => {
-    fc.assert(
+  test("round-trip any signed or unsigned 64-bit number", async () => {
+    await fc.assert(
       fc.property(uint64, (value) => {
         const writer = new Writer();
         writer.uint64(1, value);
@@ -74,8 +74,8 @@ describe("length-delimited protobuf fields", () => {
     expect(hex(writer.finish())).toBe(plain("0a0774657374696e67 120200ff 1a00"));
   });
 
-  test("round-trip any bytes", () => {
-    fc.assert(
+  test("round-trip any bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400, size: "max" }), fc.nat(200), (value, field) => {
         const writer = new Writer(1);
         writer.bytes(field + 1, value);

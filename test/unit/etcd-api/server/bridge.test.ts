@@ -145,6 +145,5 @@ test("an unread body waits in its stream, and keeps no block of Node's buffer po
     await new Promise((resolve) => session.settings({}, resolve));
   }
   expect(socket.readableLength).toBe(1);
-  // Without a size, Node 22 would return a copy.
   expect((socket.read(1) as Buffer).buffer.byteLength).toBe(1);
 });

@@ -24,9 +24,9 @@ function recorder(lengthMax = Number.POSITIVE_INFINITY): {
   return { seen, reader };
 }
 
-test("MessageReader yields the same messages however the input is chunked", () => {
+test("MessageReader yields the same messages however the input is chunked", async () => {
   const lengths = fc.array(fc.oneof(fc.nat(5), fc.nat(20_000)), { minLength: 1, maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(lengths, fc.array(fc.nat(), { maxLength: 12 }), (all, cuts) => {
       const bytes = Buffer.concat(all.map((length) => message(length % 2, length)));
       const { seen, reader } = recorder();

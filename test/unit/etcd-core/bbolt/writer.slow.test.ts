@@ -43,12 +43,12 @@ describe("a bbolt file round-trips", () => {
     });
   });
 
-  test("with random items in many buckets", () => {
+  test("with random items in many buckets", async () => {
     const item = fc.record({
       key: fc.uint8Array({ minLength: 1, maxLength: 300 }),
       value: fc.uint8Array({ maxLength: 3000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(item, { maxLength: 60 }), { maxLength: 40 }), (lists) => {
         const buckets = lists.map((list, i) => {
           const unique = new Map(list.map((each) => [hex(each)[0], each]));
@@ -66,8 +66,8 @@ describe("a bbolt file round-trips", () => {
 });
 
 describe("the bbolt tree layout", () => {
-  test("no branch has a single child, and the pages fill the file without gaps", () => {
-    fc.assert(
+  test("no branch has a single child, and the pages fill the file without gaps", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 3000 }), fc.integer({ min: 4, max: 3000 }), (count, keyBytes) => {
         const sizes = items(Math.min(count, 200_000 / keyBytes), keyBytes, () => 0).map(({ key }) => ({
           key,

@@ -205,8 +205,8 @@ const asRoot = (made: Step): Entry => ({
   isRestarted: false,
 });
 
-test("members that apply the same log reach the same state", () => {
-  fc.assert(
+test("members that apply the same log reach the same state", async () => {
+  await fc.assert(
     fc.property(
       fc.array(entry, { minLength: 20, maxLength: 80 }),
       fc.constantFrom(USERS, []),

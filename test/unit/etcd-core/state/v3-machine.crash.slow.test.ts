@@ -75,7 +75,7 @@ test.each(SEEDS)("compactions between writes change nothing visible at any step 
   const random = new Random(seed);
   const pair = new Pair();
   const { kv } = pair.machine;
-  const writes = drawWrites(seed, 80);
+  const writes = await drawWrites(seed, 80);
   pair.apply(...writes.splice(0, 40));
   await pair.crashAtEveryStep(async (step) => {
     while (writes.length > 0) {
@@ -120,7 +120,7 @@ test.each(SEEDS)("an expired lease and its keys disappear in one step (seed %i)"
     for (let count = random.below(4); count > 0; count -= 1)
       pair.apply({ put: buildPut(`leased${random.below(12)}`, "", { lease: id }) });
   }
-  const writes = drawWrites(seed, 30);
+  const writes = await drawWrites(seed, 30);
   lessor.promote(0, 0);
 
   /** A new leader must expire what the old one has not, and delete exactly the leased keys. */

@@ -103,9 +103,9 @@ test("a compaction's hash counts a key deleted at the hashed revision as still p
   expect(await view.hashKv(5, 3, true)).toBe(hashChanges(gone.slice(2)));
 });
 
-test("a finished compaction spares HashKV a scan, and changes no hash", () => {
+test("a finished compaction spares HashKV a scan, and changes no hash", async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom("a", "b", "c"), fc.boolean()), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.nat(), fc.nat(), fc.boolean(), (drawn, first, second, isCompaction) => {
       const all = drawn.map(([key, isPut], at): Change => (isPut ? [at + 2, key, "v"] : [at + 2, key]));
       const compact = 2 + (first % all.length);

@@ -9,8 +9,8 @@ import { RecordType } from "#etcd-core/wal/record.ts";
 import { encodeEntry } from "#raft/raftpb.ts";
 import { buildEntry } from "./support/logs.ts";
 
-test("an entry's record has the bytes that the library writes from disk.proto, and zero padding", () => {
-  fc.assert(
+test("an entry's record has the bytes that the library writes from disk.proto, and zero padding", async () => {
+  await fc.assert(
     fc.property(fc.nat(2 ** 32 - 1), fc.nat(), fc.nat(20_000), (crcBefore, index, dataBytes) => {
       const entry = buildEntry(index, 1, dataBytes);
       const data = encodeEntry(entry);

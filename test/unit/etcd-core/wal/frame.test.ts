@@ -15,8 +15,8 @@ describe("a WAL frame header", () => {
     expect(Buffer.from(written).toString("hex")).toBe(plain("3412000000000084 1800000000000000"));
   });
 
-  test("round-trips any record length", () => {
-    fc.assert(
+  test("round-trips any record length", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 2 ** 52 }), (recordBytes) => {
         const written = new Uint8Array(10);
         writeFrameHead(written, 2, recordBytes);

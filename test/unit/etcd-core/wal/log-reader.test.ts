@@ -71,8 +71,8 @@ describe.each(VERSIONS)("a WAL segment from etcd %s", (version) => {
     expect(again.end).toMatchObject({ torn: false, offset: bytes.length, size: padded.length });
   });
 
-  test("is read up to the last whole record if it is truncated anywhere", () => {
-    fc.assert(
+  test("is read up to the last whole record if it is truncated anywhere", async () => {
+    await fc.assert(
       fc.property(fc.nat(bytes.length - 1), (length) => {
         const cut = read(writeSingleSegment(bytes.subarray(0, length)));
         expect(cut.refusal).toBe("");

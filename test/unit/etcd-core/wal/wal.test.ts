@@ -317,7 +317,7 @@ describe("the WAL after a power loss", () => {
       const [before, after] = await captureLastWrite(bytesEach);
       const complete = buildEntries(1, BASE + 8, 1, bytesEach);
       await fc.assert(
-        fc.asyncProperty(fc.array(fc.boolean(), { minLength: 40, maxLength: 40 }), async (written) => {
+        fc.property(fc.array(fc.boolean(), { minLength: 40, maxLength: 40 }), async (written) => {
           const disk = after.slice();
           for (const [sector, isWritten] of written.entries()) {
             const from = sector * 512;

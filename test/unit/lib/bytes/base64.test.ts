@@ -2,8 +2,8 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeBase64 } from "#lib/bytes/base64.ts";
 
-test("decodeBase64 decodes everything that Buffer encodes", () => {
-  fc.assert(
+test("decodeBase64 decodes everything that Buffer encodes", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       expect(decodeBase64(Buffer.from(bytes).toString("base64"))).toEqual(bytes);
     }),

@@ -2,10 +2,10 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 
-test("the content is the concatenation of the chunks, and taking it empties the buffer", () => {
+test("the content is the concatenation of the chunks, and taking it empties the buffer", async () => {
   const body = new BodyBuffer();
   const lengths = fc.array(fc.constantFrom(0, 1, 7, 16_384), { maxLength: 300, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(lengths, (list) => {
       const chunks = list.map((length, at) => Buffer.alloc(length, at));
       const whole = Buffer.concat(chunks);

@@ -9,10 +9,10 @@ function addAll(parts: readonly Uint8Array[]): Crc {
   return crc;
 }
 
-test("two combined CRCs equal the CRC of both inputs, whatever their lengths", () => {
+test("two combined CRCs equal the CRC of both inputs, whatever their lengths", async () => {
   const long = fc.nat(200_000).map((length) => new Uint8Array(length).fill(length));
   const parts = fc.array(fc.oneof(fc.uint8Array(), long), { maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(parts, parts, (first, second) => {
       expect(addAll(first).combine(addAll(second))).toBe(crc32c(Buffer.concat([...first, ...second])));
     }),

@@ -4,11 +4,11 @@ import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { codePoint } from "#test/support/code-point.ts";
 
-test("any bytes survive a round trip through decodeRawText and encodeRawText", () => {
+test("any bytes survive a round trip through decodeRawText and encodeRawText", async () => {
   const pieces = fc.array(
     fc.oneof(fc.uint8Array({ maxLength: 6 }), fc.string({ unit: codePoint, maxLength: 4 }).map(utf8Encode)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(pieces, (some) => {
       const bytes = new Uint8Array(Buffer.concat(some));
       expect([...encodeRawText(decodeRawText(bytes))]).toEqual([...bytes]);

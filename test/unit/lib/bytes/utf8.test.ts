@@ -2,8 +2,8 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 
-test("any text survives a round trip through UTF-8", () => {
-  fc.assert(
+test("any text survives a round trip through UTF-8", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "grapheme", maxLength: 200 }), (text) => {
       const bytes = utf8Encode(text);
       expect(Buffer.from(bytes).toString("hex")).toBe(Buffer.from(text).toString("hex"));
@@ -12,8 +12,8 @@ test("any text survives a round trip through UTF-8", () => {
   );
 });
 
-test("utf8Decode agrees with Buffer on any bytes", () => {
-  fc.assert(
+test("utf8Decode agrees with Buffer on any bytes", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
       expect(utf8Decode(bytes)).toBe(Buffer.from(bytes).toString("utf8"));
     }),

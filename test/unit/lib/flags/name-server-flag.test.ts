@@ -27,7 +27,7 @@ test("Node's resolver accepts every address and port that --name-server accepts"
   );
   const port = fc.integer({ min: 1, max: 65_535 });
   await fc.assert(
-    fc.asyncProperty(address, port, async (host, number) => {
+    fc.property(address, port, async (host, number) => {
       useNameServers(NAME_SERVER_FLAG.parse(`${host}:${number}`));
       expect((await openResolver()).getServers()).toHaveLength(1);
     }),

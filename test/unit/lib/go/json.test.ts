@@ -22,8 +22,8 @@ test.each([
   expect(toGoJsonString(padding + text).replace(padding, "")).toBe(json);
 });
 
-test("JSON.parse reads back every string that toGoJsonString writes", () => {
-  fc.assert(
+test("JSON.parse reads back every string that toGoJsonString writes", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: codePoint }), (text) => {
       expect(JSON.parse(toGoJsonString(text))).toBe(text.toWellFormed());
     }),

@@ -4,8 +4,8 @@ import { concatInSteps, runToEnd, STEP_BYTES, sortInSteps } from "#lib/limits/st
 
 const byTens = (a: number, b: number): number => Math.floor(a / 10) - Math.floor(b / 10);
 
-test("sorting in steps gives the same order as the built-in stable sort", () => {
-  fc.assert(
+test("sorting in steps gives the same order as the built-in stable sort", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(99), { maxLength: 70, size: "max" }), (items) => {
       expect(runToEnd(sortInSteps([...items], byTens))).toEqual(items.toSorted(byTens));
     }),

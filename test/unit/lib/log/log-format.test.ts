@@ -58,22 +58,25 @@ const hostile = fc.string({
   ),
 });
 
-test.each(LOG_FORMATS)("on a terminal, no text forges a line or an escape in the format %s", (format) => {
-  vi.stubEnv("NO_COLOR", "1");
-  fc.assert(
-    fc.property(hostile, (text) => {
-      const fields = { error: text, hint: text, [`k${text}`]: text, list: [text], nested: { text } };
-      const line = formatLogLine(selectLineFormat(format, TERMINAL), "warn", text, fields);
-      const columns = format === "console" ? line.split("\t") : [line.replaceAll("\n           ", "")];
-      expect(columns.length).toBe(format === "console" ? 5 : 1);
-      expect(columns.join("")).toMatch(/^[ -~]*\n$/);
-    }),
-  );
-});
+test.each(LOG_FORMATS)(
+  "on a terminal, no text forges a line or an escape in the format %s",
+  async (format) => {
+    vi.stubEnv("NO_COLOR", "1");
+    await fc.assert(
+      fc.property(hostile, (text) => {
+        const fields = { error: text, hint: text, [`k${text}`]: text, list: [text], nested: { text } };
+        const line = formatLogLine(selectLineFormat(format, TERMINAL), "warn", text, fields);
+        const columns = format === "console" ? line.split("\t") : [line.replaceAll("\n           ", "")];
+        expect(columns.length).toBe(format === "console" ? 5 : 1);
+        expect(columns.join("")).toMatch(/^[ -~]*\n$/);
+      }),
+    );
+  },
+);
 
-test("JSON that is escaped for a terminal keeps its values", () => {
+test("JSON that is escaped for a terminal keeps its values", async () => {
   const line = selectLineFormat("json", TERMINAL);
-  fc.assert(
+  await fc.assert(
     fc.property(hostile, (msg) => {
       expect(JSON.parse(formatLogLine(line, "info", msg))).toMatchObject({ msg });
     }),

@@ -34,13 +34,13 @@ test("malformed requests neither stop the proxy nor mark a member as failed", as
     fc.string({ maxLength: 8, unit: "binary-ascii" }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(piece, { maxLength: 12 }), async (pieces) => {
+    fc.property(fc.array(piece, { maxLength: 12 }), async (pieces) => {
       await exchange(
         port,
         `${pieces.join("")}\r\n\r\nGET / HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n\x00`,
       );
     }),
-    { numRuns: 300, interruptAfterTimeLimit: 20_000 },
+    { numRuns: 300, plugins: [fc.interruptAfterTimeLimit(20_000)] },
   );
   expect(await text(proxy)).toBe("got");
   expect(proxy.lines.join("")).not.toContain("marked endpoint unavailable");

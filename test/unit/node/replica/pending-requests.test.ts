@@ -49,13 +49,13 @@ test("pending requests are limited in number and in bytes", () => {
   expect(requests.hasRoomFor(NO_BYTES)).toBe(true);
 });
 
-test("takeExpired returns the same requests as a full scan", () => {
+test("takeExpired returns the same requests as a full scan", async () => {
   const step = fc.oneof(
     fc.record({ add: fc.nat(50) }),
     fc.record({ take: fc.nat(30) }),
     fc.record({ pass: fc.nat(20) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const requests = new PendingRequests();
       const model = new Map<number, number>();

@@ -147,7 +147,7 @@ export class Group {
 
   /** Lets these members process their work and exchange messages until nothing is left to do. */
   stabilize(members: readonly Member[]): void {
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       isDone = true;
       const act = (member: Member, what: string, action: () => void): void => {
         this.output.line(`> ${member.id} ${what}`);

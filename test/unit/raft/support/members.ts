@@ -178,7 +178,7 @@ export class Group {
 
   /** Delivers messages until the queue is empty. */
   settle(): void {
-    for (let isQuiet = false; !isQuiet; ) {
+    for (let isQuiet = false; !isQuiet;) {
       isQuiet = true;
       for (const member of this.members.values()) {
         for (const m of member.work()) {

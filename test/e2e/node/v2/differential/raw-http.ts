@@ -25,7 +25,7 @@ class Incoming {
       this.#ended = true;
       this.#wake();
     };
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       this.#held = Buffer.concat([this.#held, bytes]);
       this.#wake();
     });

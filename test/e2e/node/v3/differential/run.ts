@@ -74,7 +74,7 @@ export async function shrink(found: DifferenceError, open: () => Promise<Pair>):
   let smallest = found;
   let tries = 0;
   for (let size = Math.ceil(found.steps.length / 2); size >= 1; size = Math.floor(size / 2)) {
-    for (let from = 0; from < smallest.steps.length - 1 && tries < SHRINKS_MAX; ) {
+    for (let from = 0; from < smallest.steps.length - 1 && tries < SHRINKS_MAX;) {
       const fewer = smallest.steps.filter((_, at) => at < from || at >= from + size);
       tries++;
       const failure = await replay(fewer, open);

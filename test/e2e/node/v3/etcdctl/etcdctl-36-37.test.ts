@@ -58,9 +58,10 @@ describe.for([
     test.concurrent.for(all)("prints the same as etcdctl for the script $name", async (script, context) => {
       const [lab, etcd] = openLab(context, found);
       const pinned = withTools(script, etcd, { ETCDCTL_OUTPUT_VERSION: minor });
+      const ctl = await sharedCtl(lab);
       const [theirs, own] = await Promise.all([
         getReferenceTranscript(lab, etcd, withTools(script, etcd)),
-        runScript(lab, "ctl", { ...etcd, version: `${etcd.version}-ctl` }, await sharedCtl(lab), pinned),
+        runScript(lab, "ctl", { ...etcd, version: `${etcd.version}-ctl` }, ctl, pinned),
       ]);
       const { expected, actual } = pairTranscripts(
         script,

@@ -71,11 +71,11 @@ test.for([
   expect(() => command(`etcd ${flags}`)).toThrow(message);
 });
 
-test("join passes unknown arguments to etcd unchanged", () => {
+test("join passes unknown arguments to etcd unchanged", async () => {
   const word = fc
     .tuple(fc.constantFrom("x", "-x", "--x", "--x=", "---"), fc.string())
     .map((parts) => parts.join(""));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word), (argv) => {
       expect(
         new EtcdCommand({ argv, environment: {} }, { discovery: TOKEN_URL }).toRestartLaunch("").argv,

@@ -132,7 +132,7 @@ const situations = fc.record({
   isAddRefused: fc.boolean(),
 });
 
-test("a machine is added only to a vacancy, with no learner and no member of its name or address", () => {
+test("a machine is added only to a vacancy, with no learner and no member of its name or address", async () => {
   const property = fc.property(situations, ({ self, seen, isAddRefused: isAddRejected }) => {
     fc.pre(describeDecision(self, seen, isAddRejected) === "add");
     expect(listVoters(seen.members).length).toBeLessThan(self.size);
@@ -140,17 +140,17 @@ test("a machine is added only to a vacancy, with no learner and no member of its
       seen.members.filter((each) => each.isLearner || each.name === self.name || sharesUrl(each, self)),
     ).toEqual([]);
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
-test("a voter is removed only after the full silence, and while no learner is joining", () => {
+test("a voter is removed only after the full silence, and while no learner is joining", async () => {
   const property = fc.property(situations, ({ self, seen, isAddRefused: isAddRejected }) => {
     const decision = decideJoin(self, seen, isAddRejected);
     fc.pre(decision.type === "remove" && !decision.member.isLearner);
     expect([DEAD, silent(9000)]).toContainEqual(seen.liveness.get(decision.member.id));
     expect(listVoters(seen.members)).toEqual(seen.members);
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 const DOUBTS = ["advances", "leaderHears", "followerHears", "noMetrics", "noCounters", "gap"] as const;
@@ -193,7 +193,7 @@ function runSurveys(
   });
 }
 
-test("any sign of life or gap in the evidence restarts the silence period, on any clock", () => {
+test("any sign of life or gap in the evidence restarts the silence period, on any clock", async () => {
   const doubt = fc.constantFrom(...DOUBTS);
   const property = fc.property(
     fc.array(fc.option(doubt, { nil: undefined, freq: 2 })),
@@ -212,7 +212,7 @@ test("any sign of life or gap in the evidence restarts the silence period, on an
       expect(after(3)).toBe("remove m0");
     },
   );
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 test("a voter that hangs is replaced although its port answers, and before a vacancy is filled", () => {

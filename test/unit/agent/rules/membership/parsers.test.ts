@@ -25,18 +25,18 @@ test("peer traffic is parsed only from metrics that carry the expected member id
   expect(parsePeerTraffic("404 page not found", "a")).toBeUndefined();
 });
 
-test("parsing corrupted metrics never throws", () => {
-  fc.assert(
+test("parsing corrupted metrics never throws", async () => {
+  await fc.assert(
     fc.property(fc.nat(METRICS.length), fc.string(), (at, noise) => {
       expect(() => parsePeerTraffic(METRICS.slice(0, at) + noise + METRICS.slice(at + 1), "a")).not.toThrow();
     }),
   );
 });
 
-test("a join record with a field of the wrong type is ignored", () => {
+test("a join record with a field of the wrong type is ignored", async () => {
   const record = { step: "add", name: "a", peerUrls: ["http://a:1"], voters: 0 };
   expect(parseJoinRecord(JSON.stringify(record))).toEqual(record);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...Object.keys(record)), fc.jsonValue(), (field, value) => {
       expect(parseJoinRecord(JSON.stringify({ ...record, [field]: [value, null] }))).toBeUndefined();
     }),

@@ -75,9 +75,9 @@ test("doctor checks a certificate's CA, name and expiry, and leaves a short-live
   expect(codesAt(0.5, undefined, "other.example.com")).toEqual(["certificate_name_missing"]);
 });
 
-test("doctor keeps no name or address from a service that is unsafe to paste", () => {
+test("doctor keeps no name or address from a service that is unsafe to paste", async () => {
   const text = fc.oneof(fc.string(), fc.domain(), fc.ipV6(), fc.constant("fe80::1%$(id)"), fc.jsonValue());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.constant(URL), text), text, text, text, (url, zone, name, address) => {
       const zones = [{ name: zone, name_servers: [{ name, addresses: [address] }] }];
       const found = parseAbout(JSON.stringify({ url, zones }));

@@ -37,7 +37,7 @@ test("a previous join URL becomes the key's previous one, unless it has the same
   expect(() => readJoinUrl(next, JOIN_URL.slice(0, 40))).toThrow("QUORATE_PREVIOUS_JOIN_URL is damaged");
 });
 
-test("random damage never names another token or an open one, and no result reveals the secret", () => {
+test("random damage never names another token or an open one, and no result reveals the secret", async () => {
   const inserted = fc.oneof(
     fc.string({ maxLength: 3 }),
     fc.string({ unit: "binary", maxLength: 1 }),
@@ -52,7 +52,7 @@ test("random damage never names another token or an open one, and no result reve
     );
     expect(revealsSecret(inspect(result) + hideSecrets(text), SECRET)).toBe(false);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 test("an access key's secret in a bucket's URL is hidden too", () => {

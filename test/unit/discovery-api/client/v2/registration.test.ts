@@ -497,13 +497,13 @@ describe("a v2 registration fails with an explanation", () => {
   });
 });
 
-test("in any order and with lost responses, members agree on the cluster and extra members are rejected", () => {
-  fc.assert(
+test("in any order and with lost responses, members agree on the cluster and extra members are rejected", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 7 }),
       fc.integer({ min: 0, max: 3 }),
       fc.boolean(),
-      fc.infiniteStream(fc.nat(1_000_000)),
+      fc.iterator(fc.nat(1_000_000), { minLength: Number.POSITIVE_INFINITY }),
       (size, extras, isQuorate, choices) => {
         const choose = (bound: number): number => (choices.next().value ?? 0) % bound;
         const service = new Service(size);

@@ -248,7 +248,7 @@ test.each([
   expect(chooseNameServer({ ...context, base, dnsAddress: { host, port } })).toEqual(expected);
 });
 
-test("a shell passes any stored name and any discovery URL to the program unchanged", () => {
+test("a shell passes any stored name and any discovery URL to the program unchanged", async () => {
   const unit = constantFrom(..."a'\"\\$(){}`;&|<>*?~!# ".split(""), "$(echo x)", "../");
   const hostile = string({ unit, minLength: 1, maxLength: 12 });
   const readArguments = (offers: readonly StartCommand[]): string => {
@@ -259,7 +259,7 @@ test("a shell passes any stored name and any discovery URL to the program unchan
     return stdout;
   };
   const places = constantFrom(["127.0.0.1", "This machine"], ["10.0.0.1", "Several machines"]);
-  assert(
+  await assert(
     property(hostile, hostile, places, (name, query, [host, method]) => {
       const listed = withAnyNames([{ name, peerUrl: `http://${host}:2380` }]);
       expect(readArguments(startCommands(listed, local, "DNS SRV"))).toContain(

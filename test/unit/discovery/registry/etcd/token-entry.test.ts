@@ -36,7 +36,7 @@ test("a record with a damaged signed message is rejected, but one with an unknow
   expect(parse({ report: { count: 1 }, wantedSize: 5 })).toBeDefined();
 });
 
-test("a record with a random value in any field is either rejected or safe to use", () => {
+test("a record with a random value in any field is either rejected or safe to use", async () => {
   const fields = fc.constantFrom("", ...(text.match(/\w+(?=":)/g) ?? []));
   const property = fc.property(fields, fc.jsonValue({ maxDepth: 2 }), (field, replacement) => {
     let isReplaced = false;
@@ -51,5 +51,5 @@ test("a record with a random value in any field is either rejected or safe to us
     for (const { name, peerUrls } of cluster ? requireOpen(cluster).members : [])
       for (const each of [name, ...peerUrls]) expect(each).toBeTypeOf("string");
   });
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
 });

@@ -102,8 +102,8 @@ test("overlapping outages are joined, and only the longest hundred of the last m
   expect([since, outages.length, outages[0]]).toEqual([1, 100, [NOW - 900, NOW - 100]]);
 });
 
-test("the median duration is within 5% of the exact one", () => {
-  fc.assert(
+test("the median duration is within 5% of the exact one", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1000, max: 400 * HOUR_MS }), { minLength: 1 }), (all) => {
       const exact = all.toSorted((a, b) => a - b)[Math.ceil(all.length / 2) - 1] ?? 0;
       const median = computeMedianMs(addCounts(all.map((ms) => ({ [toDurationClass(ms)]: 1 })))) ?? 0;
@@ -112,10 +112,10 @@ test("the median duration is within 5% of the exact one", () => {
   );
 });
 
-test("a damaged record is ignored or yields only numbers", () => {
+test("a damaged record is ignored or yields only numbers", async () => {
   const field = fc.oneof(fc.jsonValue(), fc.nat());
   const record = fc.record({ hour: field, counts: field, bytes: field, since: field, outages: field });
-  fc.assert(
+  await fc.assert(
     fc.property(record, (value) => {
       const hour = parseHour(JSON.stringify(value));
       const uptime = parseUptime(JSON.stringify(value));

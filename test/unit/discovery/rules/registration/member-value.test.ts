@@ -142,7 +142,7 @@ describe("toCanonicalUrl", () => {
   });
 });
 
-test("any text is either rejected with a reason, or parsed into pieces that reproduce it", () => {
+test("any text is either rejected with a reason, or parsed into pieces that reproduce it", async () => {
   const piece = fc.oneof(
     fc.string(),
     webUrl,
@@ -158,7 +158,7 @@ test("any text is either rejected with a reason, or parsed into pieces that repr
       throw error;
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 12 }), (pieces) => {
       const value = pieces.join("");
       expect([value, "value_malformed"]).toContain(readBack(value));

@@ -122,8 +122,8 @@ function checkInvariants(cluster: OpenCluster, model: Model): void {
   expect(model.sealed || cluster.members.length < cluster.size).toBe(true);
 }
 
-test("the rules agree with the model on any sequence of requests", () => {
-  fc.assert(
+test("the rules agree with the model on any sequence of requests", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 5 }), fc.array(step, { maxLength: 40 }), (size, steps) => {
       const model = new Model(size);
       let cluster = newCluster(size);
@@ -178,8 +178,8 @@ test("the rules agree with the model on any sequence of requests", () => {
  * The client behaves like etcd's. It reads the token, waits from the index of that read, and then from the index after
  * each event. It starts over when it is cut off, and counts every event as one more peer.
  */
-test("a client that reads and then long-polls ends up with exactly the current members", () => {
-  fc.assert(
+test("a client that reads and then long-polls ends up with exactly the current members", async () => {
+  await fc.assert(
     fc.property(
       fc.array(few, { maxLength: 30 }),
       fc.array(fc.boolean(), { maxLength: 60 }),

@@ -44,8 +44,8 @@ const expected = [
   "200 255 7 00",
 ];
 
-test("FrameReader yields the same frames however the input is chunked", () => {
-  fc.assert(
+test("FrameReader yields the same frames however the input is chunked", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: stream.length }), { maxLength: 20 }), (cuts) => {
       const { seen, reader } = recorder();
       let from = 0;

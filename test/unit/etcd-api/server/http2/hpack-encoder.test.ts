@@ -43,8 +43,8 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom(0, 33, 64, 100, 4096, 100_000) },
 );
 
-test("headers survive an HPACK round trip at any table size", () => {
-  fc.assert(
+test("headers survive an HPACK round trip at any table size", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const encoder = new HpackEncoder();
       const decoder = new HpackDecoder(1_000_000);

@@ -22,8 +22,8 @@ test.each([
   expect(decode(Buffer.from(hex, "hex"))).toBe(text);
 });
 
-test("any bytes survive a Huffman round trip", () => {
-  fc.assert(
+test("any bytes survive a Huffman round trip", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
       const text = Buffer.from(bytes).toString("latin1");
       expect(decode(encode(text))).toBe(text);
@@ -33,8 +33,8 @@ test("any bytes survive a Huffman round trip", () => {
   expect(decode(encode(long))).toBe(long);
 });
 
-test("any bytes that Huffman-decode are the encoding of their text", () => {
-  fc.assert(
+test("any bytes that Huffman-decode are the encoding of their text", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 12 }), (bytes) => {
       const text = decode(bytes);
       expect(text === undefined ? bytes : encode(text)).toEqual(bytes);

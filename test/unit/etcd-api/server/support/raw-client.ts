@@ -118,7 +118,7 @@ export class RawClient {
 
   /** Waits for the first matching frame, and tests each frame once. @throws if the connection closes first. */
   async waitForFrame(fits: (seen: ReceivedFrame) => boolean): Promise<ReceivedFrame> {
-    for (let checked = 0; ; ) {
+    for (let checked = 0; ;) {
       const found = this.seen.slice(checked).find(fits);
       checked = this.seen.length;
       if (found !== undefined) return found;

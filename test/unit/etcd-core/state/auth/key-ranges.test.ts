@@ -90,10 +90,10 @@ const KEYS = ALPHABET.flatMap((a) => [
 const contains = ([key, end]: readonly [string, string], one: string): boolean =>
   end === "" ? one === key : one >= key && (end === "\0" || one < end);
 
-test("a range is covered exactly when each of its keys is, compared with a list of all keys", () => {
+test("a range is covered exactly when each of its keys is, compared with a list of all keys", async () => {
   const short = fc.constantFrom(...KEYS.filter(({ length }) => length <= 2));
   const range = fc.tuple(short, fc.oneof(fc.constant(""), fc.constant("\0"), short));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(range, { maxLength: 6 }), range, (ranges, asked) => {
       const wanted = KEYS.filter((key) => contains(asked, key));
       fc.pre(wanted.length > 0);

@@ -143,7 +143,7 @@ test("with 1000 or more leases, at most 750 expire per second after a leader cha
   lessor.promote(0, 0);
   const counts = Array.from({ length: 5 }, (_, second) => {
     let count = 0;
-    for (let taken = lessor.takeExpired(9999 + second * 1000); taken.length > 0; ) {
+    for (let taken = lessor.takeExpired(9999 + second * 1000); taken.length > 0;) {
       count += taken.length;
       taken = lessor.takeExpired(9999 + second * 1000);
     }
@@ -338,7 +338,7 @@ test("the lessor counts grants, renewals, expiries and revocations", () => {
 });
 
 /** Whatever happens, the lessor never reports a lease before it expires, and never withholds one that has expired. */
-test("no lease expires early or is missed, compared with a list of all leases", () => {
+test("no lease expires early or is missed, compared with a list of all leases", async () => {
   const id = fc.bigInt(1n, 8n);
   const step = fc.oneof(
     fc.record({ type: fc.constant("grant" as const), id, ttl: fc.integer({ min: 2, max: 20 }) }),
@@ -348,7 +348,7 @@ test("no lease expires early or is missed, compared with a list of all leases", 
     fc.record({ type: fc.constant("demote" as const) }),
     fc.record({ type: fc.constant("pass" as const), ms: fc.integer({ min: 1, max: 9000 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const lessor = createLessor({ ...OPTIONS, retryMs: 1 });
       const ends = new Map<bigint, { ttl: number; at: number }>();

@@ -3,8 +3,8 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { KeySpacePair, steps } from "./support/key-space-pair.ts";
 
-test("the keyspace's responses and stored data match a model, across compactions and restarts", () => {
-  fc.assert(
+test("the keyspace's responses and stored data match a model, across compactions and restarts", async () => {
+  await fc.assert(
     fc.property(fc.array(steps, { maxLength: 60, size: "max" }), (list) => {
       const pair = new KeySpacePair();
       for (const step of list) pair.do(step);

@@ -123,7 +123,7 @@ test("a second compaction waits until the first has finished", () => {
   space.compactSlice();
   space.compact(6001);
   const finished = new Set<number>();
-  for (let isMore = true; isMore; ) {
+  for (let isMore = true; isMore;) {
     isMore = space.compactSlice();
     finished.add(space.finishedCompactRevision);
   }

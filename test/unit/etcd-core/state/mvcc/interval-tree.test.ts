@@ -5,8 +5,8 @@ import { type IntervalEnd, IntervalTree } from "#etcd-core/state/mvcc/interval-t
 const key = fc.string({ minLength: 1, maxLength: 2, unit: fc.constantFrom("a", "b", "c", "d") });
 const range = fc.record({ start: key, end: fc.option(key, { nil: undefined }), isDeleted: fc.boolean() });
 
-test("the interval tree finds the same ranges containing a key as a linear scan", () => {
-  fc.assert(
+test("the interval tree finds the same ranges containing a key as a linear scan", async () => {
+  await fc.assert(
     fc.property(fc.array(range, { maxLength: 60, size: "max" }), fc.array(key), (ranges, keys) => {
       const tree = new IntervalTree<string>();
       const list = new Map<string, { readonly start: string; readonly end: IntervalEnd }>();

@@ -36,9 +36,9 @@ function compactAll(index: KeyIndex, revision: number, most: number): number {
   return dropped;
 }
 
-test("the key index stays sorted and counts correctly under random puts and deletes", () => {
+test("the key index stays sorted and counts correctly under random puts and deletes", async () => {
   const numbers = fc.integer({ min: 0, max: 3000 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.record({ number: numbers, isDeleted: fc.boolean() }), { minLength: 1500, maxLength: 4000 }),
       fc.array(fc.record({ from: numbers, to: fc.option(numbers, { nil: undefined }) }), { maxLength: 10 }),

@@ -165,8 +165,8 @@ function writes(ops: readonly RequestOp[]): { puts: string[]; deletes: { start: 
   return { puts, deletes };
 }
 
-test("the duplicate key check agrees with etcd's rule on random transactions", () => {
-  fc.assert(
+test("the duplicate key check agrees with etcd's rule on random transactions", async () => {
+  await fc.assert(
     fc.property(arbitrary.txn, (request) => {
       const keepless = JSON.stringify(request, (name, value: unknown) =>
         typeof value === "bigint" || name === "sortTarget" ? 0 : value,

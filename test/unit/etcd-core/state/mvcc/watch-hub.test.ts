@@ -223,7 +223,7 @@ describe("catching up from history", () => {
     lab.put("a", "x".repeat(FLUSH_BYTES / 8));
     lab.hub.flush();
     const counts = new Set([watcher.received.length]);
-    for (const steps = lab.hub.catchUp(); steps.next().done !== true; ) {
+    for (const steps = lab.hub.catchUp(); steps.next().done !== true;) {
       counts.add(watcher.received.length);
       if (watcher.received.length === 10) lab.put("a", "later");
     }

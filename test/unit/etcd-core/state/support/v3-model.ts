@@ -56,8 +56,8 @@ const write: fc.Arbitrary<Request> = fc.oneof(
 );
 
 /** Returns puts, deletions, transactions and lease requests on a few keys. Some of them will be rejected. */
-export function drawWrites(seed: number, count: number): Request[] {
-  return fc.sample(write, { seed, numRuns: count, unbiased: true });
+export function drawWrites(seed: number, count: number): Promise<Request[]> {
+  return fc.sample<Request>(write, { seed, numRuns: count, plugins: [fc.unbiased()] });
 }
 
 /** Applies one log entry, as a follower does. */

@@ -17,9 +17,9 @@ test.each([
   expect(cleanPath(path)).toBe(clean);
 });
 
-test("cleanPath is idempotent", () => {
+test("cleanPath is idempotent", async () => {
   const paths = fc.array(fc.constantFrom("a", ".", "..", "", "b.c", "_")).map((parts) => parts.join("/"));
-  fc.assert(
+  await fc.assert(
     fc.property(paths, (path) => {
       expect(cleanPath(cleanPath(path))).toBe(cleanPath(path));
     }),
@@ -30,9 +30,9 @@ test("getBaseName returns the part after the last slash", () => {
   expect([getBaseName("/1/foo"), getBaseName("/1"), getBaseName("/")]).toEqual(["foo", "1", ""]);
 });
 
-test("compareAsBytes orders strings by their UTF-8 bytes", () => {
+test("compareAsBytes orders strings by their UTF-8 bytes", async () => {
   const text = fc.string({ unit: fc.constantFrom("a", "b", "é", "\ud7ff", "\ue000", "\uffff", "😀", "𐀀") });
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (a, b) => {
       expect(Math.sign(compareAsBytes(a, b))).toBe(Buffer.compare(Buffer.from(a), Buffer.from(b)));
       expect(Math.sign(compareAsBytes(`xy${a}`, `xy${b}`, 2))).toBe(Math.sign(compareAsBytes(a, b)));

@@ -45,8 +45,8 @@ function joinPieces(pieces: Iterable<Uint8Array>): string {
 }
 
 describe("a chunked save of the v2 store", () => {
-  test("equals a save at once, despite changes between the chunks", () => {
-    fc.assert(
+  test("equals a save at once, despite changes between the chunks", async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), fc.array(change, { maxLength: 40 }), (first, then) => {
         const store = new TreeStore();
         for (const each of first) each(store);
@@ -120,8 +120,8 @@ describe("a chunked save of the v2 store", () => {
   });
 });
 
-test("a recovered v2 store saves the same bytes and expires the same keys", () => {
-  fc.assert(
+test("a recovered v2 store saves the same bytes and expires the same keys", async () => {
+  await fc.assert(
     fc.property(fc.array(change), (changes) => {
       const store = new TreeStore();
       for (const each of changes) each(store);

@@ -114,8 +114,8 @@ function renderResult(result: Event | V2Error | undefined): string {
   return result instanceof V2Error ? renderError(result) : renderEvent(result);
 }
 
-test("the v2 store's responses, events and index match a model on random requests", () => {
-  fc.assert(
+test("the v2 store's responses, events and index match a model on random requests", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(step, fc.bigInt(0n, 2n)), { maxLength: 60 }), (steps) => {
       const store = new TreeStore();
       const model = new Model();

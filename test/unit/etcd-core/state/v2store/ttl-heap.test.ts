@@ -6,14 +6,14 @@ import { TtlHeap } from "#etcd-core/state/v2store/ttl-heap.ts";
 const createNode = (path: string, expiration: bigint | undefined): TreeNode =>
   new TreeNode(path, "", undefined, 1, 1, expiration);
 
-test("the TTL heap's top is the earliest expiration, with ties broken by path", () => {
+test("the TTL heap's top is the earliest expiration, with ties broken by path", async () => {
   const changes = fc.array(
     fc.oneof(
       fc.record({ type: fc.constant("add"), at: fc.bigInt(0n, 9n), name: fc.nat(99) }),
       fc.record({ type: fc.constant("remove"), which: fc.nat() }),
     ),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(changes, (list) => {
       const heap = new TtlHeap();
       let nodes: TreeNode[] = [];

@@ -38,10 +38,10 @@ test("the JSON splitter finds the end of each of several consecutive values", ()
   expect(findValueEnds("12")).toEqual([]);
 });
 
-test("the JSON splitter gives the same result however the input is chunked", () => {
+test("the JSON splitter gives the same result however the input is chunked", async () => {
   const lengths = fc.array(fc.nat({ max: 5 }), { maxLength: 40 });
   const text = fc.array(fc.json(), { maxLength: 4 }).map((values) => values.join(" "));
-  fc.assert(
+  await fc.assert(
     fc.property(text, lengths, (values, pieces) => {
       expect(findValueEnds(values, pieces)).toEqual(findValueEnds(values));
     }),

@@ -8,16 +8,16 @@ import {
   toPrintableText,
 } from "#node/api/ui/key-text.ts";
 
-test("any key survives a round trip through its display text", () => {
-  assert(
+test("any key survives a round trip through its display text", async () => {
+  await assert(
     property(uint8Array(), (key) => {
       expect(parseKeyText(formatKeyText(key))).toEqual(key);
     }),
   );
 });
 
-test("a typed key is taken literally, and is shown as it was typed", () => {
-  assert(
+test("a typed key is taken literally, and is shown as it was typed", async () => {
+  await assert(
     property(string({ unit: constantFrom("\\", "t", "x", "8", "6", '"', "/", "ü") }), (typed) => {
       const key = readTypedKey(typed, "");
       expect(parseKeyText(key)).toEqual(new Uint8Array(Buffer.from(typed)));

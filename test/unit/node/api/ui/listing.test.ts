@@ -1,6 +1,6 @@
 /** Compares the listing of one level of keys with a simple reference implementation. */
 import { create } from "@bufbuild/protobuf";
-import { array, assert, asyncProperty, constantFrom } from "fast-check";
+import { array, assert, constantFrom, property } from "fast-check";
 import { expect, test } from "vitest";
 import { RangeResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
@@ -34,7 +34,7 @@ async function listAllPages(
   limit: number,
 ): Promise<ListEntry[]> {
   const entries: ListEntry[] = [];
-  for (let from = ""; ; ) {
+  for (let from = ""; ;) {
     const level = await listV3Folder(range, prefix, from, limit);
     entries.push(...level.entries);
     if (level.next === undefined) return entries;
@@ -66,7 +66,7 @@ test("a listing covers each key with exactly one entry, for any keys and page si
   const character = constantFrom("/", "a", "b", "\0", "\xff");
   const keys = array(array(character, { minLength: 1, maxLength: 6 }), { maxLength: 20 });
   await assert(
-    asyncProperty(
+    property(
       keys,
       constantFrom("", "a", "/", "a/", "\xff"),
       constantFrom(1, 3, 100),

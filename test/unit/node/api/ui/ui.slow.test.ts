@@ -104,7 +104,7 @@ test("pages stay small whatever the keys and values are, and paging reaches ever
   const { get, v3 } = await serveUi({ mayWrite: true });
   for (let at = 0; at < 60; at++) await putKey(v3, `${at}${"<".repeat(200)}`, '"'.repeat(200));
   const rows: string[] = [];
-  for (let query: string | undefined = ""; query !== undefined; ) {
+  for (let query: string | undefined = ""; query !== undefined;) {
     const [, , page] = await get(`/ui/keys${query}`);
     expect(page.length).toBeLessThan(35_000);
     rows.push(...extractRows(page));

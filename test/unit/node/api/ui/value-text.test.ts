@@ -17,8 +17,8 @@ test("indenting JSON keeps large numbers, escapes, the order of keys and duplica
 }`);
 });
 
-test("canonical JSON is indented as by JSON.stringify, whatever white space it had", () => {
-  assert(
+test("canonical JSON is indented as by JSON.stringify, whatever white space it had", async () => {
+  await assert(
     property(json({ stringUnit: codePoint }), constantFrom("", "\t", " \r\n"), (text, space) => {
       const value: unknown = [JSON.parse(text)];
       expect(indentJson(JSON.stringify(value, null, space), 1e9)).toBe(JSON.stringify(value, null, 2));
@@ -40,11 +40,11 @@ test("a megabyte of JSON is not parsed, because that would stall the member", ()
   expect(indentJson("[".repeat(500_000) + "]".repeat(500_000), 1000)).toBeUndefined();
 });
 
-test("a preview is one short line without control characters, for any bytes", () => {
+test("a preview is one short line without control characters, for any bytes", async () => {
   expect(formatValuePreview(Buffer.from('{\n  "a": 1\n}'))).toBe('{ "a": 1 }');
   expect(formatValuePreview(Buffer.from("k8s\0\xff", "latin1"))).toBe(String.raw`k8s\x00\xff`);
   expect(formatValuePreview(Buffer.from("€".repeat(500)))).toBe(`${"€".repeat(80)}…`);
-  assert(
+  await assert(
     property(uint8Array({ maxLength: 1000, size: "max" }), (value) => {
       expect(formatValuePreview(value)).toMatch(/^[^\p{Cc}\p{Cs}]{0,81}$/u);
     }),

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
-import { array, assert, asyncProperty, constantFrom, json, oneof, record, string, tuple } from "fast-check";
+import { array, assert, constantFrom, json, oneof, property, record, string, tuple } from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { codePoint } from "#test/support/code-point.ts";
 import { serve } from "#test/unit/etcd-api/server/support/serving.ts";
@@ -233,7 +233,7 @@ test("random v2 requests all get a response, and no internal error that etcd wou
     type,
   });
   await assert(
-    asyncProperty(request, async (generated) => {
+    property(request, async (generated) => {
       const payload = Buffer.from(generated.body).toString("latin1");
       const target = Buffer.from(`${generated.path}?${generated.parameters}`).toString("latin1");
       const answer = await exchange(

@@ -26,9 +26,9 @@ import {
   rangeOp,
 } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 
-test("a transaction's ranges see the writes before them and none after, however late they are read", () => {
+test("a transaction's ranges see the writes before them and none after, however late they are read", async () => {
   const puts = fc.array(arbitrary.put, { maxLength: 12, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(puts, arbitrary.txn, (before, txn) => {
       const pair = new KeySpacePair();
       for (const request of [...before, buildPut("\0long", "x".repeat(STEP_BYTES))])

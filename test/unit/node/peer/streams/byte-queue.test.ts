@@ -2,8 +2,8 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteQueue } from "#node/peer/streams/byte-queue.ts";
 
-test("ByteQueue returns the pushed bytes in order, however they are chunked", () => {
-  fc.assert(
+test("ByteQueue returns the pushed bytes in order, however they are chunked", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 20 })),
       fc.array(fc.nat(30), { minLength: 1 }),

@@ -30,8 +30,8 @@ test("a message stream frame is a length followed by the message", () => {
   expect(frame).toBe(`000000000000001f08${envelope}4a0a12080a0228001000180050005800`);
 });
 
-test("messages survive a round trip through the message stream, however it is chunked", () => {
-  fc.assert(
+test("messages survive a round trip through the message stream, however it is chunked", async () => {
+  await fc.assert(
     fc.property(fc.array(anyMessage, { maxLength: 8 }), fc.array(fc.nat(60)), (messages, cuts) => {
       const encoder = new MessageEncoder();
       const frames = messages.flatMap((m) => [encodeFrame(encoder, m), encodeLinkHeartbeat(encoder)]);
@@ -55,8 +55,8 @@ test.for(["0000000000100001", "ffffffffffffffff", "8000000000000000"])(
   },
 );
 
-test("the message decoder decodes, waits or rejects cleanly on random input", () => {
-  fc.assert(
+test("the message decoder decodes, waits or rejects cleanly on random input", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(40), (bytes, length) => {
       const decoder = new MessageDecoder(MIB);
       decoder.push(Uint8Array.of(0, 0, 0, 0, 0, 0, 0, length));

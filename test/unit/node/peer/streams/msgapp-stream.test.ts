@@ -84,8 +84,8 @@ const anyAppends = fc
     });
   });
 
-test("appends survive a round trip through the msgapp stream, however it is chunked", () => {
-  fc.assert(
+test("appends survive a round trip through the msgapp stream, however it is chunked", async () => {
+  await fc.assert(
     fc.property(anyAppends, fc.array(fc.nat(40)), (appends, cuts) => {
       const encoder = new MsgAppEncoder();
       const frames = appends.flatMap((m) => [encodeFrame(encoder, m), encodeLinkHeartbeat(encoder)]);
@@ -127,7 +127,7 @@ test("the msgapp decoder's size limit applies to all entries of an append togeth
   expect(() => decodeAll(decoder)).toThrow("exceeds the limit of 100");
 });
 
-test("the msgapp decoder decodes, waits or rejects cleanly on random input", () => {
+test("the msgapp decoder decodes, waits or rejects cleanly on random input", async () => {
   const kinds = fc.constantFrom(0, 1, 2, 3);
   const small = fc.constantFrom([0, 0, 0, 0, 0, 0, 0, 1], [0, 0, 0, 0, 0, 0, 0, 6], [0, 0, 0, 0, 0, 4, 0, 0]);
   const anyBytes = fc
@@ -139,7 +139,7 @@ test("the msgapp decoder decodes, waits or rejects cleanly on random input", () 
       ),
     )
     .map((parts) => Uint8Array.from(parts.flat()));
-  fc.assert(
+  await fc.assert(
     fc.property(anyBytes, (bytes) => {
       const decoder = createDecoder();
       decoder.push(bytes);

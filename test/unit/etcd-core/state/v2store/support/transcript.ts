@@ -117,7 +117,7 @@ function start(): Execute {
     if (command === "events") return (watches.get(name)?.splice(0) ?? []).join("\n");
     if (command === "expire") {
       store.deleteExpired(now);
-      for (const until = now + BigInt(name) * SECOND; now < until; ) {
+      for (const until = now + BigInt(name) * SECOND; now < until;) {
         now += SECOND;
         store.deleteExpired(now);
       }

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { Registry } from "@prometheus-io/client";
 import { onTestFinished } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
-import { CHOOSES_UPGRADES, serveUpgrades } from "#net/server/upgrade.ts";
+import { serveUpgrades, wantsWebSocket } from "#net/server/upgrade.ts";
 import { V2Api, type V2ApiOptions } from "#node/api/v2/api.ts";
 import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
 
@@ -59,7 +59,7 @@ export async function serveApi(
 }
 
 async function listen(listener: V2Api["listener"]): Promise<Server> {
-  const server = createServer({ requireHostHeader: false, ...CHOOSES_UPGRADES }, listener);
+  const server = createServer({ requireHostHeader: false, shouldUpgradeCallback: wantsWebSocket }, listener);
   serveUpgrades(server, listener);
   await new Promise<void>((resolve) => {
     server.listen(0, "127.0.0.1", resolve);
