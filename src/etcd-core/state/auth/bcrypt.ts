@@ -19,8 +19,6 @@ export const DEFAULT_COST = 10;
 /** Go's `bcrypt.MinCost` and `bcrypt.MaxCost`. */
 const COST_MIN = 4;
 const COST_MAX = 31;
-/** Go computes the same hash as version 2b, but labels it like this. */
-const GO_VERSION = "2a";
 
 /** Whether `--bcrypt-cost` is valid. If not, etcd warns and uses the default. */
 export function isValidBcryptCost(cost: number): boolean {
@@ -33,17 +31,22 @@ export function isValidBcryptCost(cost: number): boolean {
  * @throws EnvironmentError no_bcrypt. The member must then stop: the others apply the proposal, so it cannot skip it.
  */
 export function hashPassword(password: string, cost: number): string {
-  return getBcrypt().hashSync(encodeRawText(password), { cost, version: GO_VERSION });
+  return withGoPrefix(getBcrypt().hashSync(encodeRawText(password), cost));
 }
 
 /** Hashes a password in Node's thread pool. @throws EnvironmentError no_bcrypt */
 export async function hashPasswordAsync(password: string, cost: number): Promise<string> {
-  return getBcrypt().hash(encodeRawText(password), { cost, version: GO_VERSION });
+  return withGoPrefix(await getBcrypt().hash(encodeRawText(password), cost));
 }
 
 /** Checks a password in Node's thread pool. No password matches an invalid hash. @throws EnvironmentError no_bcrypt */
 export function verifyPassword(password: string, hash: string): Promise<boolean> {
   return getBcrypt().verify(encodeRawText(password), hash);
+}
+
+/** Go computes the same hash, but labels it as version 2a instead of 2b. */
+function withGoPrefix(hash: string): string {
+  return hash.replace(/^\$2b/, () => "$2a");
 }
 
 function getBcrypt(): Bcrypt {
