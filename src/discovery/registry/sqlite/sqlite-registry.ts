@@ -72,6 +72,8 @@ export class SqliteRegistry implements Registry {
   readonly usage: SqliteUsage;
   readonly #db: Database.Database;
   readonly #sql: Statements;
+  /** Prepared once, because the library builds four functions for each. */
+  readonly #transaction: Database.Transaction<(work: () => unknown) => unknown>;
   readonly #search: SqliteSearch;
   readonly #files: FileGuard;
   readonly #logFailure: LogLine;
@@ -89,6 +91,7 @@ export class SqliteRegistry implements Registry {
   constructor(db: Database.Database, logger: Logger, cacheBytes: number) {
     this.#db = db;
     this.#sql = prepareStatements(db);
+    this.#transaction = db.transaction((work) => work());
     this.#search = prepareSearch(db);
     this.listeners = new ChangeListeners(logger);
     this.usage = new SqliteUsage(db, logger);
@@ -230,7 +233,7 @@ export class SqliteRegistry implements Registry {
   #save(change: StoreChange, batch: readonly StoreChange[]): TokenRecord {
     try {
       let row = toRow(change.after, change.createdIndex);
-      const old = this.#sql.usageByKey.get(row.token_key);
+      const old = this.#sql.derivedByKey.get(row.token_key);
       // A tombstone that loses its contents stays in its row, which a copy of the registry may have renumbered.
       if (old !== undefined && change.before === undefined && row.state === null)
         row = { ...row, created_index: old.created_index };
@@ -240,7 +243,8 @@ export class SqliteRegistry implements Registry {
         assert(hasEnded, () => `a new token would replace the live one in row ${old.created_index}`);
         this.#sql.delete.run(old.created_index);
       }
-      this.#sql.upsert(row);
+      if (old?.created_index === row.created_index) this.#sql.update(old, row);
+      else this.#sql.upsert(row);
       this.usage.add(row, 1);
       this.usage.add(old, -1);
       return must(parseRow(row), () => "the record does not match its schema");
@@ -260,7 +264,7 @@ export class SqliteRegistry implements Registry {
 
   /** Runs `work` in a transaction, which is durable on return. */
   #transact<T>(work: () => T): T {
-    const commit = (): T => this.#files.write(() => this.#db.transaction(work).immediate());
+    const commit = (): T => this.#files.write(() => this.#transaction.immediate(work) as T);
     return withRegistryErrors(this.#db.name, () => this.usage.countIfCommitted(commit));
   }
 

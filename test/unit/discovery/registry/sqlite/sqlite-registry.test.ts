@@ -1,6 +1,8 @@
 /** When the SQLite registry commits, and what it counts. */
+import Database from "better-sqlite3";
 import { expect, test, vi } from "vitest";
 import type { Registry } from "#discovery/registry/registry.ts";
+import { type TokenRow, toRow } from "#discovery/registry/sqlite/sqlite-rows.ts";
 import type { Token, TokenRecord } from "#discovery/rules/cluster.ts";
 import { getCluster } from "#discovery/rules/token-state.ts";
 import { Random } from "#test/sim/random.ts";
@@ -30,7 +32,7 @@ test("a commit waits for a timer while many clusters are writing, but never for 
   expect([await commit(lone), await commit(lone)]).toEqual(["paused", "at once"]);
 });
 
-test("after random changes, the usage equals what a restart counts", async () => {
+test("after random changes, the usage equals what a restart counts, and every column follows from its record", async () => {
   const random = new Random(SEED);
   const store = createSqliteStore();
   const registry = await store.open();
@@ -61,6 +63,10 @@ test("after random changes, the usage equals what a restart counts", async () =>
   }
   const counted = await readUsage(registry);
   await registry.close();
+  const db = new Database(store.path);
+  const rows = db.prepare<[], TokenRow>("SELECT * FROM tokens").all();
+  db.close();
+  expect(rows).toEqual(rows.map((row) => toRow(JSON.parse(row.record) as TokenRecord, row.created_index)));
   expect(await readUsage(await store.open())).toEqual(counted);
 });
 
