@@ -4,14 +4,14 @@
  * Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 
-import { create } from "@bufbuild/protobuf";
 import { SERVICE_ID } from "#discovery-api/messages/protocol.ts";
-import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
-import { type ResponseHeader, ResponseHeaderSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import type { KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
+import type { ResponseHeader } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
+import { isMintedToken } from "../rules/dns/domain-name.ts";
 import { getIdForProtocol } from "../rules/registration/member-id.ts";
 import { v3NameToToken } from "../rules/v3-name.ts";
 
@@ -74,11 +74,12 @@ export function parseTokenRange(key: Uint8Array, rangeEnd: Uint8Array): TokenRan
   const prefix = `${ROOT}${name}/`;
   // "0" is the character after "/".
   const isWithin = range.isSingle || (range.end !== undefined && range.end <= `${ROOT}${name}0`);
-  return isWithin ? { ...range, token, prefix } : undefined;
+  return isWithin ? { token, prefix, ...range } : undefined;
 }
 
 /** Accepts only names that Go's `path.Join` leaves unchanged and that cannot forge a log line. */
 function parseTokenName(name: string): Token | undefined {
+  if (isMintedToken(name)) return name;
   const parts = name.split("/");
   if (name.length > NAME_LENGTH_MAX || parts.some((part) => ["", ".", ".."].includes(part))) return undefined;
   const text = utf8Decode(encodeLatin1(name));
@@ -113,22 +114,26 @@ function buildAllPairs(cluster: TokenCluster, { token, prefix }: TokenRange): re
   return [size, ...members.toSorted((a, b) => (a.key < b.key ? -1 : 1))];
 }
 
+/** Encode the result at once, because its bytes keep a block of Node's buffer pool in memory. */
 export function toV3KeyValue({ key, value, revision }: V3Pair): KeyValue {
-  return create(KeyValueSchema, {
-    key: encodeLatin1(key),
-    value: utf8Encode(value),
+  return {
+    $typeName: "mvccpb.KeyValue",
+    key: Buffer.from(key, "latin1"),
+    value: Buffer.from(value),
     createRevision: BigInt(revision),
     modRevision: BigInt(revision),
     version: 1n,
-  });
+    lease: 0n,
+  };
 }
 
 /** Returns the header of a response. `revision` is the token's last index. */
 export function buildV3Header(revision: number): ResponseHeader {
-  return create(ResponseHeaderSchema, {
+  return {
+    $typeName: "etcdserverpb.ResponseHeader",
     clusterId: SERVICE_ID,
     memberId: SERVICE_ID,
     revision: BigInt(revision),
     raftTerm: 1n,
-  });
+  };
 }

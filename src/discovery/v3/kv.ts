@@ -1,15 +1,9 @@
-/** Implements Range and Put of etcd's KV service on the registry. */
+/** Implements Range and Put of etcd's KV service on the registry. Both return their responses encoded. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { create } from "@bufbuild/protobuf";
 import { CHECK_TOKEN } from "#discovery-api/messages/boot-advice.ts";
-import {
-  type PutRequest,
-  type PutResponse,
-  PutResponseSchema,
-  type RangeRequest,
-  type RangeResponse,
-} from "#etcd-api/proto/gen/rpc_pb.ts";
+import type { PutRequest, RangeRequest } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { encodeKeyValue, encodePutResult } from "#etcd-api/proto/kv-encoders.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerCall } from "#etcd-api/server/service.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
@@ -38,7 +32,7 @@ import {
   type TokenRange,
   toV3KeyValue,
 } from "./keys.ts";
-import { buildRangeResponse } from "./range.ts";
+import { encodeRangeResponse } from "./range.ts";
 import { NOT_WRITABLE, OUTSIDE_TOKEN, toDiscoveryRpcError } from "./rpc-errors.ts";
 
 type PutResult = Pick<StoredRegistration, "created" | "index"> & { readonly cluster: TokenCluster };
@@ -58,7 +52,7 @@ export class RegistryKv {
    * Serves a Range. A missing, signed or DNS token has no keys, but the first request for its size fails with an explanation
    * (first-request.ts).
    */
-  async range(request: RangeRequest, call: ServerCall, slot: Slot): Promise<RangeResponse> {
+  async range(request: RangeRequest, call: ServerCall, slot: Slot): Promise<Uint8Array> {
     if (request.key.length === 0) throw RPC_ERRORS.emptyKey;
     const range = parseTokenRange(request.key, request.rangeEnd);
     // `etcdctl endpoint health` reads this key and treats exactly this error as healthy.
@@ -76,7 +70,7 @@ export class RegistryKv {
       const { use, tokens } = this.#services.discovery;
       if (hasKeys && isForSize) use.recordStart(found.cluster, tokens.now());
       const pairs = hasKeys ? listPairs(found.cluster, range) : [];
-      return buildRangeResponse(pairs, request, buildV3Header(found.index));
+      return encodeRangeResponse(pairs, request, buildV3Header(found.index));
     } catch (error) {
       throw toDiscoveryRpcError(this.#services, call, error);
     }
@@ -92,7 +86,7 @@ export class RegistryKv {
     return discovery.tokens.find(token, "watched");
   }
 
-  async put(request: PutRequest, call: ServerCall, slot: Slot): Promise<PutResponse> {
+  async put(request: PutRequest, call: ServerCall, slot: Slot): Promise<Uint8Array> {
     if (request.key.length === 0) throw RPC_ERRORS.emptyKey;
     if (request.lease !== 0n || request.ignoreValue || request.ignoreLease) {
       throw new RpcError(
@@ -111,10 +105,8 @@ export class RegistryKv {
           : await this.#putMember(key.token, key.id, value, call, slot);
       const range = request.prevKv && !created ? parseTokenRange(request.key, new Uint8Array()) : undefined;
       const [before] = range === undefined ? [] : listPairs(cluster, range);
-      return create(PutResponseSchema, {
-        header: buildV3Header(index),
-        prevKv: before && toV3KeyValue(before),
-      });
+      const prevKv = before && encodeKeyValue(toV3KeyValue(before));
+      return encodePutResult({ $typeName: "quorate.PutResult", prevKv }, buildV3Header(index));
     } catch (error) {
       throw toDiscoveryRpcError(this.#services, call, error);
     }

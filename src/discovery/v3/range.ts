@@ -1,29 +1,27 @@
 /** Applies the options of a RangeRequest to a token's keys, of which there are at most a few thousand. Pure. */
 
-import { create } from "@bufbuild/protobuf";
 import { toNumber } from "#etcd-api/proto/codec.ts";
 import {
   type RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
-  type RangeResponse,
-  RangeResponseSchema,
   type ResponseHeader,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { encodeKeyValue, encodeRangeResult } from "#etcd-api/proto/kv-encoders.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { toV3KeyValue, type V3Pair } from "./keys.ts";
 
 /**
- * Builds the response to a RangeRequest.
+ * Encodes the response to a RangeRequest.
  * @param pairs The pairs in the requested range, sorted by key.
  * @param header A header with the current revision.
  * @throws RpcError invalidSortOption, futureRevision.
  */
-export function buildRangeResponse(
+export function encodeRangeResponse(
   pairs: readonly V3Pair[],
   request: RangeRequest,
   header: ResponseHeader,
-): RangeResponse {
+): Uint8Array {
   const { sortTarget, sortOrder, revision, limit } = request;
   if (sortTarget < RangeRequest_SortTarget.KEY || sortTarget > RangeRequest_SortTarget.VALUE)
     throw RPC_ERRORS.invalidSortOption;
@@ -31,14 +29,18 @@ export function buildRangeResponse(
   // Keys are never modified, so a past revision consists of the keys created up to then.
   const existing = revision <= 0n ? pairs : pairs.filter((pair) => pair.revision <= revision);
   const count = BigInt(existing.length);
-  if (request.countOnly) return create(RangeResponseSchema, { header, count });
-  const chosen = existing.filter((pair) => isWanted(pair, request));
+  const chosen = request.countOnly ? [] : existing.filter((pair) => isWanted(pair, request));
   // In etcd, a sort target without an order implies ascending order.
   const isSorted = sortOrder !== RangeRequest_SortOrder.NONE || sortTarget !== RangeRequest_SortTarget.KEY;
   if (isSorted) chosen.sort(createComparator(sortTarget, sortOrder === RangeRequest_SortOrder.DESCEND));
   const shown = limit > 0n ? chosen.slice(0, toNumber(limit)) : chosen;
-  const kvs = shown.map((pair) => toV3KeyValue(request.keysOnly ? { ...pair, value: "" } : pair));
-  return create(RangeResponseSchema, { header, kvs, more: shown.length < chosen.length, count });
+  const kvs = shown.map((pair) =>
+    encodeKeyValue(toV3KeyValue(request.keysOnly ? { ...pair, value: "" } : pair)),
+  );
+  return encodeRangeResult(
+    { $typeName: "quorate.RangeResult", kvs, more: shown.length < chosen.length, count },
+    header,
+  );
 }
 
 function isWanted({ revision }: V3Pair, request: RangeRequest): boolean {

@@ -11,11 +11,15 @@ import {
   type WatchResponse,
   WatchResponseSchema,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodePutRequest, decodeRangeRequest } from "#etcd-api/proto/kv-decoders.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { getMethodPath, type RpcMethod } from "#etcd-api/proto/rpc-method.ts";
+import { Reader } from "#etcd-api/proto/wire.ts";
 import {
   bidiStream,
+  type Decode,
   decodeOrFail,
+  type Encode,
   expectSmallResponse,
   type Method,
   type Methods,
@@ -45,8 +49,10 @@ export function createV3Methods(services: ProtocolServices): Methods {
   const watches = trackWatches(services.discovery, services.logger);
 
   return new Map<string, Method>([
-    serveUnary(services, KV.method.range, (request, call, slot) => kv.range(request, call, slot)),
-    serveUnary(services, KV.method.put, (request, call, slot) => kv.put(request, call, slot)),
+    serveKv(services, KV.method.range, decodeRangeRequest, (request, call, slot) =>
+      kv.range(request, call, slot),
+    ),
+    serveKv(services, KV.method.put, decodePutRequest, (request, call, slot) => kv.put(request, call, slot)),
     [getMethodPath(KV.method.deleteRange), UNSUPPORTED],
     [getMethodPath(KV.method.txn), UNSUPPORTED],
     [getMethodPath(KV.method.compact), UNSUPPORTED],
@@ -80,19 +86,50 @@ export function decodeRequest<S extends DescMessage>(schema: S, bytes: Uint8Arra
   });
 }
 
-/** A call is only decoded once it has a slot. It keeps the slot until its handler returns, even if it is cancelled. */
+type Handle<Request, Response> = (
+  request: Request,
+  call: ServerCall,
+  slot: Slot,
+) => Response | Promise<Response>;
+type Route = [path: string, Method];
+
+/** Serves a method of which every member makes several calls, with the codecs that are faster than the library's. */
+function serveKv<I extends DescMessage>(
+  services: ProtocolServices,
+  method: RpcMethod<I, DescMessage>,
+  decodeFlat: Decode<MessageShape<I>>,
+  handle: Handle<MessageShape<I>, Uint8Array>,
+): Route {
+  const decode = (bytes: Uint8Array): MessageShape<I> => {
+    const reader = new Reader(bytes, method.input.name);
+    for (let fields = 1; reader.next(); fields++) {
+      if (fields > GRPC_REQUEST_FIELDS_MAX) throw RPC_ERRORS.requestTooLarge;
+      reader.skip();
+    }
+    return decodeFlat(bytes);
+  };
+  // Without the copy, a response that its client does not read would keep a whole slab, which no limit counts.
+  return [getMethodPath(method), admitUnary(services, decode, (response) => response.slice(), handle)];
+}
+
 function serveUnary<I extends DescMessage, O extends DescMessage>(
-  { clients, slots }: ProtocolServices,
+  services: ProtocolServices,
   method: RpcMethod<I, O>,
-  handle: (
-    request: MessageShape<I>,
-    call: ServerCall,
-    slot: Slot,
-  ) => MessageInitShape<O> | Promise<MessageInitShape<O>>,
-): [path: string, Method] {
+  handle: Handle<MessageShape<I>, MessageInitShape<O>>,
+): Route {
   const decode = (bytes: Uint8Array): MessageShape<I> => decodeRequest(method.input, bytes);
   const encode = (response: MessageInitShape<O>): Uint8Array => encodeMessage(method.output, response);
-  const admit = async (bytes: Uint8Array, call: ServerCall): Promise<MessageInitShape<O>> => {
+  return [getMethodPath(method), admitUnary(services, decode, encode, handle)];
+}
+
+/** A call is only decoded once it has a slot. It keeps the slot until its handler returns, even if it is cancelled. */
+function admitUnary<Request, Response>(
+  { clients, slots }: ProtocolServices,
+  decode: Decode<Request>,
+  encode: Encode<NoInfer<Response>>,
+  handle: Handle<Request, Response>,
+): Method {
+  const admit = async (bytes: Uint8Array, call: ServerCall): Promise<Response> => {
     const slot = slots.claim(bytes.length, clients.getCallAddress(call), call);
     if (!slot.tryTake()) await slot.nextTurn();
     try {
@@ -102,5 +139,5 @@ function serveUnary<I extends DescMessage, O extends DescMessage>(
     }
   };
   // `unary` first waits until the client has room for a response, which a client that does not read can drag out.
-  return [getMethodPath(method), unary((bytes) => bytes, encode, admit, expectSmallResponse)];
+  return unary((bytes) => bytes, encode, admit, expectSmallResponse);
 }

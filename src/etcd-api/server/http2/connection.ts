@@ -138,8 +138,9 @@ export class Http2Connection implements FrameContext, StreamHost {
       this.#markClosed();
       host.onClose(this);
     });
-    this.scheduleFlush();
+    // In this order, the client's first frames are read before the flush, so one write has our SETTINGS and our replies.
     socket.resume();
+    this.scheduleFlush();
   }
 
   /** Schedules a flush for the end of this tick. */

@@ -575,3 +575,11 @@ describe("an id that a v2 member holds", () => {
     ).toMatch(/^6 the id \w+ belongs to member "b"/);
   });
 });
+
+test.each(["KV/Range", "KV/Put"])("a request to %s may have 64 fields, but no more", async (method) => {
+  const { client } = await openV3Harness();
+  const call = (fields: number) =>
+    client.catchStatus(client.call(method, Buffer.alloc(2 * fields, Buffer.of(0x18, 0)), (bytes) => bytes));
+  expect(await call(64)).toBe("3 etcdserver: key is not provided");
+  expect(await call(65)).toBe("3 etcdserver: request is too large");
+});
