@@ -8,9 +8,9 @@
 import { DNS_TOKEN_TTL_SECONDS, EXPIRING_TXT } from "#discovery-api/messages/protocol.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { Scheme } from "../rules/cluster.ts";
-import { findServerScheme, listClientTargets } from "../rules/dns/client-targets.ts";
+import { type ClientTarget, findServerScheme, listClientTargets } from "../rules/dns/client-targets.ts";
 import type { ClientName, PublishedCluster, RRset, Srv } from "../rules/dns/dns-records.ts";
-import { CLIENT_LABEL, isHostLabel } from "../rules/dns/domain-name.ts";
+import { CLIENT_LABEL, DOMAIN_LENGTH_MAX, isHostLabel } from "../rules/dns/domain-name.ts";
 import { type Endpoint, parseEndpoints } from "../rules/dns/endpoint.ts";
 import { buildAddressSets, FORMING_TTL_SECONDS, isName, STABLE_TTL_SECONDS } from "./zone.ts";
 
@@ -43,6 +43,8 @@ interface Server {
   /** The name of its peer addresses. */
   readonly hostName: string;
   readonly peers: readonly Endpoint[];
+  /** The distinct IP addresses among `peers`. */
+  readonly addresses: readonly string[];
 }
 
 /** A member as clients get it. */
@@ -57,24 +59,37 @@ interface Client {
 
 /** Returns the names that exist even before they have records, so that an early query never gets NXDOMAIN. */
 export function listClusterNames(origin: string, srvName?: string): readonly string[] {
-  return [origin, ...listSrvNames(origin, srvName).map(([name]) => name)].filter(isName);
+  if (!isName(origin)) return [];
+  const names = listSrvPrefixes(srvName).map(({ prefix }) => prefix + origin);
+  return [origin, ...names.filter((name) => name.length <= DOMAIN_LENGTH_MAX)];
 }
 
+/** The start of an SRV name, with the services that supply its records. The first service that has any records is used. */
+interface SrvPrefix {
+  readonly prefix: string;
+  readonly sources: readonly string[];
+}
+
+const PLAIN_PREFIXES = buildSrvPrefixes([""]);
+
 /**
- * Returns each SRV name with the services that supply its records. The first service that has any records is used. A
- * wildcard cannot match part of a label, so secondaries could not answer for arbitrary suffixes, and only the token's
+ * A wildcard cannot match part of a label, so secondaries could not answer for arbitrary suffixes, and only the token's
  * own suffix is published.
  */
-function listSrvNames(origin: string, srvName: string | undefined): (readonly [string, readonly string[]])[] {
-  const suffixes = srvName === undefined ? [""] : ["", `-${srvName}`];
+function listSrvPrefixes(srvName: string | undefined): readonly SrvPrefix[] {
+  return srvName === undefined ? PLAIN_PREFIXES : buildSrvPrefixes(["", `-${srvName}`]);
+}
+
+function buildSrvPrefixes(suffixes: readonly string[]): readonly SrvPrefix[] {
   return [
     ...suffixes.flatMap((suffix) =>
-      SERVICES.map((service) => [`${service}${suffix}._tcp.${origin}`, [service]] as const),
+      SERVICES.map((service) => ({ prefix: `${service}${suffix}._tcp.`, sources: [service] })),
     ),
-    ...CONFD_SERVICES.map(
-      (service) => [`${service}._tcp.${origin}`, ["_etcd-client", "_etcd-client-ssl"]] as const,
-    ),
-  ];
+    ...CONFD_SERVICES.map((service) => ({
+      prefix: `${service}._tcp.`,
+      sources: ["_etcd-client", "_etcd-client-ssl"],
+    })),
+  ].filter(({ prefix }) => isName(prefix.slice(0, -1)));
 }
 
 /** Returns all records of a cluster's current members at a site. Proxies are not published. */
@@ -102,28 +117,31 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
   const clients = listClients(cluster, servers, site);
   // A signed token's records only change with a report.
   const clientTtl = cluster.kind === "signed" ? ttl : Math.min(ttl, CLIENT_TTL_SECONDS);
-  const services: Services = new Map(SERVICES.map((service) => [service, new Map()]));
+  const services: Services = new Map();
   // Unhealthy members are given to clients only if no healthy member is left, because the report may be outdated.
-  const fallback: Services = new Map(SERVICES.map((service) => [service, new Map()]));
+  const fallback: Services = new Map();
   const addresses: RRset[] = [];
-  for (const { hostName, peers } of servers) {
+  for (const { hostName, peers, addresses: own } of servers) {
     addSrv(services, "_etcd-server", peers, hostName);
-    if (isName(hostName)) addresses.push(...buildAddressSets(hostName, ttl, listAddresses(peers)));
+    if (isName(hostName)) addresses.push(...buildAddressSets(hostName, ttl, own));
   }
   for (const { hostName, hasOwnName, endpoints, isHealthy } of clients) {
     addSrv(isHealthy ? services : fallback, "_etcd-client", endpoints, hostName);
     if (hasOwnName && isName(hostName))
       addresses.push(...buildAddressSets(hostName, clientTtl, listAddresses(endpoints)));
   }
-  const srv = listSrvNames(site.origin, cluster.settings.srvName).flatMap(([name, sources]): RRset[] => {
-    const set = [services, fallback]
-      .flatMap((all) => sources.map((service) => all.get(service)))
-      .find((each) => each?.size !== 0);
-    if (set === undefined || !isName(name)) return [];
-    return [
-      { name, type: "SRV", ttl: name.startsWith("_etcd-server") ? ttl : clientTtl, data: [...set.values()] },
-    ];
-  });
+  const srv: RRset[] = [];
+  for (const { prefix, sources } of listSrvPrefixes(cluster.settings.srvName)) {
+    const set = findSrvSet(services, sources) ?? findSrvSet(fallback, sources);
+    const name = prefix + site.origin;
+    if (set === undefined || !isName(name)) continue;
+    srv.push({
+      name,
+      type: "SRV",
+      ttl: prefix.startsWith("_etcd-server") ? ttl : clientTtl,
+      data: [...set.values()],
+    });
+  }
   const shared = chooseClientName(servers, clients, site);
   if (shared.problem === undefined)
     addresses.push(...buildAddressSets(shared.name, Math.min(ttl, CLIENT_TTL_SECONDS), shared.addresses));
@@ -141,29 +159,33 @@ function listServers(cluster: PublishedCluster, site: Site): readonly Server[] {
   const scheme = findServerScheme(cluster);
   if (scheme === undefined) return [];
   const labels = chooseLabels(cluster.members, site);
-  return cluster.members.map((member) => ({
-    member,
-    hostName: `${labels.get(member) ?? member.id}.${site.origin}`,
-    peers: parseEndpoints(member.peerUrls).filter((peer) => peer.scheme === scheme),
-  }));
+  return cluster.members.map((member) => {
+    const peers = parseEndpoints(member.peerUrls).filter((peer) => peer.scheme === scheme);
+    const hostName = `${labels.get(member) ?? member.id}.${site.origin}`;
+    return { member, hostName, peers, addresses: listAddresses(peers) };
+  });
 }
 
 /** A member that has other addresses than its server's name gets a name of its own, so that the server's never changes. */
 function listClients(cluster: PublishedCluster, servers: readonly Server[], site: Site): readonly Client[] {
   const byMember = new Map(servers.map((server) => [server.member, server]));
-  const used = new Set(servers.map(({ hostName }) => hostName.toLowerCase()));
+  let used: Set<string> | undefined;
   const unhealthy = new Set(cluster.unhealthyIds);
-  return listClientTargets(cluster, site.clientPort).flatMap(({ id, listed, endpoints }) => {
+  const toClient = ({ id, listed, endpoints }: ClientTarget): Client | undefined => {
     const server = listed && byMember.get(listed);
     const isHealthy = !unhealthy.has(id);
-    if (server !== undefined && listAddresses(server.peers).join() === listAddresses(endpoints).join())
+    if (server !== undefined && server.addresses.join() === listAddresses(endpoints).join())
       return { hostName: server.hostName, hasOwnName: false, endpoints, isHealthy };
+    used ??= new Set(servers.map(({ hostName }) => hostName.toLowerCase()));
     const names = [...(server === undefined ? [`${id}.${site.origin}`] : []), formatClientHostName(id, site)];
-    const hostName = names.find((name) => !used.has(name));
-    if (hostName === undefined) return [];
+    const hostName = names.find((name) => !used?.has(name));
+    if (hostName === undefined) return undefined;
     used.add(hostName);
     return { hostName, hasOwnName: true, endpoints, isHealthy };
-  });
+  };
+  return listClientTargets(cluster, site.clientPort)
+    .map(toClient)
+    .filter((client) => client !== undefined);
 }
 
 /**
@@ -177,12 +199,12 @@ function chooseClientName(
   { origin, taken }: Site,
 ): ClientName {
   const name = `${CLIENT_LABEL}.${origin}`;
-  const endpoints = clients.flatMap((client) => client.endpoints);
+  const endpoints = listEndpoints(clients);
   const [first] = endpoints;
   if (first === undefined) return { problem: "no member is published yet" };
   if (!isName(name) || taken.has(name))
     return { problem: `${name} is too long, or belongs to a name server or zone` };
-  if (servers.some(({ hostName }) => hostName.toLowerCase() === name))
+  if (servers.some(({ hostName }) => hostName.length === name.length && hostName.toLowerCase() === name))
     return { problem: `${name} is the host name of a member` };
   const named = endpoints.find(({ isAddress }) => !isAddress);
   if (named !== undefined)
@@ -190,9 +212,16 @@ function chooseClientName(
   const { scheme, port } = first;
   if (endpoints.some((each) => each.scheme !== scheme || each.port !== port))
     return { problem: "the members do not all have the same client port and scheme" };
-  const healthy = clients.flatMap((client) => (client.isHealthy ? client.endpoints : []));
+  const healthy = listEndpoints(clients.filter(({ isHealthy }) => isHealthy));
   const addresses = listAddresses(healthy.length > 0 ? healthy : endpoints);
   return { name, addresses, url: `${scheme}://${name}:${port}` };
+}
+
+/** `flatMap` would take several times as long, for each cluster of a zone transfer. */
+function listEndpoints(clients: readonly Client[]): readonly Endpoint[] {
+  const all: Endpoint[] = [];
+  for (const { endpoints } of clients) all.push(...endpoints);
+  return all;
 }
 
 function chooseTtl({ kind, isComplete }: PublishedCluster): number {
@@ -200,8 +229,12 @@ function chooseTtl({ kind, isComplete }: PublishedCluster): number {
   return isComplete ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
 }
 
-/** SRV records by service, and then by host and port. */
-type Services = ReadonlyMap<string, Map<string, Srv>>;
+/** SRV records by service, and then by host and port. A service without records is absent. */
+type Services = Map<string, Map<string, Srv>>;
+
+function findSrvSet(services: Services, sources: readonly string[]): ReadonlyMap<string, Srv> | undefined {
+  return services.get(sources.find((service) => services.has(service)) ?? "");
+}
 
 /**
  * Adds an SRV record for each distinct host and port.
@@ -209,11 +242,10 @@ type Services = ReadonlyMap<string, Map<string, Srv>>;
  */
 function addSrv(services: Services, service: string, peers: readonly Endpoint[], addressName: string): void {
   for (const { scheme, host, port, isAddress } of peers) {
-    const set = services.get(service + SUFFIX[scheme]);
     const target = isAddress ? addressName : host;
-    const key = `${target.toLowerCase()}:${port}`;
-    if (isName(target) && set?.has(key) === false)
-      set.set(key, { priority: 0, weight: WEIGHT, port, target });
+    if (!isName(target)) continue;
+    const set = services.getOrInsertComputed(service + SUFFIX[scheme], () => new Map());
+    set.getOrInsert(`${target.toLowerCase()}:${port}`, { priority: 0, weight: WEIGHT, port, target });
   }
 }
 
@@ -223,7 +255,8 @@ function formatClientHostName(id: string, { origin }: Site): string {
 }
 
 function listAddresses(peers: readonly Endpoint[]): string[] {
-  return [...new Set(peers.filter((peer) => peer.isAddress).map((peer) => peer.host))];
+  const addresses = peers.filter((peer) => peer.isAddress).map((peer) => peer.host);
+  return addresses.length > 1 ? [...new Set(addresses)] : addresses;
 }
 
 /**

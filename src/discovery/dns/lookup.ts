@@ -33,7 +33,9 @@ export type LookupOutcome =
  * @param type A `TYPE` number. ANY returns only one record set (RFC 8482 §4.1).
  */
 export function lookup(part: ZonePart, name: string, type: number): LookupOutcome {
-  const here = part.records.filter((set) => set.name.toLowerCase() === name);
+  const here = part.records.filter(
+    (set) => set.name.length === name.length && set.name.toLowerCase() === name,
+  );
   const answer = type === TYPE.ANY ? here[0] : here.find((set) => TYPE[set.type] === type);
   if (answer !== undefined) {
     return {
@@ -45,7 +47,7 @@ export function lookup(part: ZonePart, name: string, type: number): LookupOutcom
   const exists =
     here.length > 0 ||
     part.names.some((other) => other === name || isBelow(other, name)) ||
-    part.records.some((set) => isBelow(set.name.toLowerCase(), name));
+    part.records.some((set) => set.name.length > name.length && isBelow(set.name.toLowerCase(), name));
   return { type: exists ? "noData" : "nameError" };
 }
 

@@ -1,14 +1,14 @@
 /**
- * Assembles DNS messages (RFC 1035 §4). dns2 encodes each record except SOA, and this file compresses the owner names.
+ * Assembles DNS messages (RFC 1035 §4), and compresses their owner names. It encodes SOA and the records that every cluster
+ * has (SRV, A and TXT), because dns2 keeps each bit in an array element, which is slow. dns2 encodes the rarer ones.
  *
  * dns2 cannot encode whole messages for us, because it has no size limit and its time grows with the square of the size.
- * It would also compress the targets of SRV records, which RFC 2782 forbids and etcd 3.4 cannot read. It leaves them
- * alone in a record that is encoded by itself.
+ * It would also compress the targets of SRV records, which RFC 2782 forbids and etcd 3.4 cannot read.
  */
 import { Packet, type Resource } from "dns2";
 import ipaddr from "ipaddr.js";
 import { assert, unreachable } from "#lib/assert.ts";
-import type { RRset, Soa } from "../rules/dns/dns-records.ts";
+import type { RRset, Soa, Srv } from "../rules/dns/dns-records.ts";
 import { CLASS, DNS_HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
 import { readUint16 } from "./query.ts";
 
@@ -31,6 +31,10 @@ const POINTER = 0xc000;
 /** A pointer has 14 bits (RFC 1035 §4.1.4). */
 const POINTER_REACH = 0x4000;
 const TXT_STRING_BYTES_MAX = 255;
+/** The size of a record without data whose owner is the root. */
+const ROOT_RECORD_BYTES = 11;
+const DOT = 0x2e;
+const DIGIT_ZERO = 0x30;
 
 /** Thrown and caught inside `add` when a record set does not fit. */
 class Overflow extends Error {}
@@ -53,7 +57,7 @@ export class MessageWriter {
       () => `a DNS message of ${bytesMax} bytes exceeds the 16-bit length prefix`,
     );
     this.#bytesMax = bytesMax;
-    this.#bytes = new Uint8Array(Math.min(FIRST_BYTES, bytesMax));
+    this.#bytes = Buffer.allocUnsafe(Math.min(FIRST_BYTES, bytesMax)).fill(0, 0, DNS_HEADER_BYTES);
     this.#setUint16(0, header.id);
     this.#setUint16(2, header.flags | (header.opcode << 11) | (header.rcode & 15));
   }
@@ -98,45 +102,83 @@ export class MessageWriter {
     return true;
   }
 
-  /** Returns the message. The writer must not be used afterwards. */
+  /** Returns the message, which may be in Node's buffer pool, so copy it to keep it. The writer must not be used afterwards. */
   finish(): Uint8Array {
     return this.#bytes.subarray(0, this.#at);
   }
 
   #writeRecords(set: RRset): void {
-    if (set.type === "SOA") {
-      for (const soa of set.data) this.#writeSoa(set, soa);
-      return;
-    }
-    // Let dns2 encode the record with the root as its owner, and replace that one byte with the compressed name.
-    const common = { name: "", type: Packet.TYPE[set.type], class: CLASS.IN, ttl: set.ttl };
-    for (const fields of toDns2Fields(set)) {
-      const resource = new Packet.Resource({ ...common, ...fields });
-      this.#writeName(set.name);
-      for (const byte of Packet.Resource.encode(resource).subarray(1)) this.#writeUint8(byte);
+    switch (set.type) {
+      case "SRV":
+        for (const srv of set.data) this.#writeRecord(set, () => this.#writeSrv(srv));
+        return;
+      case "A":
+        for (const address of set.data) this.#writeRecord(set, () => this.#writeIpv4(address));
+        return;
+      case "TXT":
+        for (const strings of set.data) this.#writeRecord(set, () => this.#writeTxt(strings));
+        return;
+      case "SOA":
+        for (const soa of set.data) this.#writeRecord(set, () => this.#writeSoa(soa));
+        return;
+      default:
+        for (const fields of toDns2Fields(set))
+          this.#writeRecord(set, () => this.#writeBytes(encodeWithDns2(set, fields)));
     }
   }
 
-  /** Encodes an SOA record without dns2, which cannot write the dot of a mailbox such as `first.last@example.com`. */
-  #writeSoa({ name, ttl }: RRset, { mname, rname, serial, refresh, retry, expire, minimum }: Soa): void {
+  #writeRecord({ name, type, ttl }: RRset, writeData: () => void): void {
     this.#writeName(name);
-    for (const word of [TYPE.SOA, CLASS.IN, ttl >>> 16, ttl, 0]) this.#writeUint16(word);
-    const dataAt = this.#at;
+    this.#writeUint16(TYPE[type]);
+    this.#writeUint16(CLASS.IN);
+    this.#writeUint32(ttl);
+    const lengthAt = this.#reserve(2);
+    writeData();
+    this.#setUint16(lengthAt, this.#at - lengthAt - 2);
+  }
+
+  #writeSrv({ priority, weight, port, target }: Srv): void {
+    this.#writeUint16(priority);
+    this.#writeUint16(weight);
+    this.#writeUint16(port);
+    for (let from = 0; from < target.length;) from = this.#writeNextLabel(target, from);
+    this.#writeUint8(0);
+  }
+
+  #writeIpv4(address: string): void {
+    let byte = 0;
+    for (let i = 0; i < address.length; i++) {
+      const code = address.charCodeAt(i);
+      if (code === DOT) this.#writeUint8(byte);
+      byte = code === DOT ? 0 : 10 * byte + code - DIGIT_ZERO;
+    }
+    this.#writeUint8(byte);
+  }
+
+  /** A record needs at least one string, and a long text is split into several. */
+  #writeTxt(strings: readonly string[]): void {
+    for (const text of strings.length === 0 ? [""] : strings) {
+      for (let from = 0; from === 0 || from < text.length; from += TXT_STRING_BYTES_MAX)
+        this.#writeString(text, from, Math.min(from + TXT_STRING_BYTES_MAX, text.length));
+    }
+  }
+
+  /** dns2 could not write the dot of a mailbox such as `first.last@example.com`. */
+  #writeSoa({ mname, rname, serial, refresh, retry, expire, minimum }: Soa): void {
     this.#writeName(mname);
-    for (const label of rname.split(/(?<!\\)\./)) this.#writeLabel(label.replaceAll("\\.", "."));
+    for (const escaped of rname.split(/(?<!\\)\./)) {
+      const label = escaped.replaceAll("\\.", ".");
+      this.#writeLabel(label, 0, label.length);
+    }
     this.#writeUint8(0);
     this.#serialAt = this.#at;
-    for (const value of [serial, refresh, retry, expire, minimum]) {
-      this.#writeUint16(value >>> 16);
-      this.#writeUint16(value);
-    }
-    this.#setUint16(dataAt - 2, this.#at - dataAt);
+    for (const value of [serial, refresh, retry, expire, minimum]) this.#writeUint32(value);
   }
 
   #writeName(name: string): void {
-    let rest = name.toLowerCase();
-    let own = name;
-    while (own !== "") {
+    const lower = name.toLowerCase();
+    for (let from = 0; from < name.length; from = this.#writeNextLabel(name, from)) {
+      const rest = lower.slice(from);
       const known = this.#names.get(rest);
       if (known !== undefined) {
         this.#writeUint16(POINTER | known);
@@ -146,31 +188,49 @@ export class MessageWriter {
         this.#names.set(rest, this.#at);
         this.#newNames.push(rest);
       }
-      const end = own.includes(".") ? own.indexOf(".") : own.length;
-      this.#writeLabel(own.slice(0, end));
-      own = own.slice(end + 1);
-      rest = rest.slice(end + 1);
     }
     this.#writeUint8(0);
   }
 
-  #writeLabel(label: string): void {
-    assert(
-      label.length >= 1 && label.length <= 63,
-      () => `invalid DNS label length of ${label.length} bytes`,
-    );
-    this.#writeUint8(label.length);
-    for (let i = 0; i < label.length; i++) this.#writeUint8(label.charCodeAt(i));
+  /** Writes the label that starts at `from`, and returns where the following one starts. */
+  #writeNextLabel(name: string, from: number): number {
+    const dot = name.indexOf(".", from);
+    const end = dot === -1 ? name.length : dot;
+    this.#writeLabel(name, from, end);
+    return end + 1;
+  }
+
+  #writeLabel(text: string, from: number, end: number): void {
+    const length = end - from;
+    assert(length >= 1 && length <= 63, () => `invalid DNS label length of ${length} bytes`);
+    this.#writeString(text, from, end);
+  }
+
+  /** Writes a part of an ASCII text, after a byte with its length. */
+  #writeString(text: string, from: number, end: number): void {
+    let at = this.#reserve(1 + end - from);
+    const bytes = this.#bytes;
+    bytes[at++] = end - from;
+    for (let i = from; i < end; i++) bytes[at++] = text.charCodeAt(i);
+  }
+
+  #writeBytes(bytes: Uint8Array): void {
+    const at = this.#reserve(bytes.length);
+    this.#bytes.set(bytes, at);
   }
 
   #writeUint8(value: number): void {
-    if (this.#at >= this.#bytes.length) this.#grow();
-    this.#bytes[this.#at++] = value;
+    const at = this.#reserve(1);
+    this.#bytes[at] = value;
   }
 
   #writeUint16(value: number): void {
-    this.#writeUint8(value >>> 8);
-    this.#writeUint8(value);
+    this.#setUint16(this.#reserve(2), value);
+  }
+
+  #writeUint32(value: number): void {
+    this.#writeUint16(value >>> 16);
+    this.#writeUint16(value);
   }
 
   #setUint16(at: number, value: number): void {
@@ -178,21 +238,33 @@ export class MessageWriter {
     this.#bytes[at + 1] = value;
   }
 
+  /** Returns the offset of the next `length` bytes. It may replace `#bytes`. */
+  #reserve(length: number): number {
+    const at = this.#at;
+    this.#at += length;
+    if (this.#at > this.#bytes.length) this.#grow();
+    return at;
+  }
+
   #grow(): void {
-    if (this.#bytes.length >= this.#bytesMax) throw new Overflow();
-    const grown = new Uint8Array(Math.min(2 * this.#bytes.length, this.#bytesMax));
+    if (this.#at > this.#bytesMax) throw new Overflow();
+    const grown = new Uint8Array(Math.min(2 * this.#at, this.#bytesMax));
     grown.set(this.#bytes);
     this.#bytes = grown;
   }
 }
 
+/** Returns the data of one record. dns2 encodes a whole record, so this gives it the root as its owner, and cuts that off. */
+function encodeWithDns2({ type }: RRset, fields: Partial<Resource>): Uint8Array {
+  const resource = new Packet.Resource({ name: "", type: TYPE[type], class: CLASS.IN, ttl: 0, ...fields });
+  return Packet.Resource.encode(resource).subarray(ROOT_RECORD_BYTES);
+}
+
 /** Returns the data of each record in a set, as dns2 names it. */
-function toDns2Fields(set: Exclude<RRset, { type: "SOA" }>): readonly Partial<Resource>[] {
+function toDns2Fields(
+  set: Exclude<RRset, { type: "SOA" | "SRV" | "A" | "TXT" }>,
+): readonly Partial<Resource>[] {
   switch (set.type) {
-    case "SRV":
-      return set.data;
-    case "A":
-      return set.data.map((address) => ({ address }));
     case "AAAA":
       // dns2 corrupts an address that ends in dotted decimal.
       return set.data.map((address) => ({ address: ipaddr.IPv6.parse(address).toNormalizedString() }));
@@ -200,21 +272,9 @@ function toDns2Fields(set: Exclude<RRset, { type: "SOA" }>): readonly Partial<Re
       return set.data.map((ns) => ({ ns }));
     case "CAA":
       return set.data.map((value) => ({ flags: 0, tag: "issue", value }));
-    case "TXT":
-      return set.data.map((strings) => ({
-        data: (strings.length === 0 ? [""] : strings).flatMap(splitText),
-      }));
     case "MX":
       return set.data.map((exchange) => ({ priority: 0, exchange }));
     default:
       return unreachable(set);
   }
-}
-
-/**
- * Splits ASCII text into strings of at most 255 bytes, because dns2 corrupts a string whose length does not fit in one
- * byte.
- */
-function splitText(text: string): string[] {
-  return text.match(new RegExp(`.{1,${TXT_STRING_BYTES_MAX}}`, "gs")) ?? [""];
 }

@@ -1,6 +1,7 @@
 /**
  * Reads DNS queries in two steps. `readQueryHead` only looks at fixed offsets, which is enough to send a cached answer
- * or to turn a flood away. `readQuery` lets dns2 decode the whole message, behind a check for dns2's known defects.
+ * or to turn a flood away. `readQuery` adds the name. It lets dns2 decode any message that is more than a plain query,
+ * behind a check for dns2's known defects.
  */
 import { Packet } from "dns2";
 import {
@@ -55,6 +56,14 @@ const RECORDS_MAX = 3;
 const LABEL_BYTES_MAX = 63;
 const NAME_BYTES_MAX = 255;
 const DOT = 0x2e;
+/** The character that stands for each byte of a label in `DnsQuery.name`. */
+const NAME_CHARS = Uint8Array.from({ length: 256 }, (_value, byte) =>
+  String.fromCharCode(byte)
+    .replace(/[^\w-]/, UNUSABLE_BYTE)
+    .toLowerCase()
+    .charCodeAt(0),
+);
+const nameBytes = Buffer.alloc(NAME_BYTES_MAX);
 
 /** Reads a big-endian word. Bytes past the end read as 0, so the caller must check lengths. */
 export function readUint16(bytes: Uint8Array, at: number): number {
@@ -90,6 +99,33 @@ export function readQueryHead(message: Uint8Array): QueryHead | undefined {
 export function readQuery(message: Uint8Array): DnsQuery | undefined {
   const head = readQueryHead(message);
   if (head === undefined) return undefined;
+  return head.isPlain ? readPlainQuery(message, head) : decodeQuery(message, head);
+}
+
+/** `readQueryHead` has already checked everything, and dns2 would take four times as long. */
+function readPlainQuery(message: Uint8Array, head: QueryHead): DnsQuery {
+  const { flags, questionEnd, type, edns, udpBytes, dnssecOk, isPlain } = head;
+  const id = readUint16(message, 0);
+  const name = readName(message, questionEnd);
+  // V8 is several times slower with a spread that is followed by further properties.
+  return {
+    flags,
+    questionEnd,
+    type,
+    edns,
+    udpBytes,
+    dnssecOk,
+    isPlain,
+    id,
+    name,
+    opcode: OPCODE.QUERY,
+    class: CLASS.IN,
+    problem: RCODE.NOERROR,
+  };
+}
+
+/** Decodes any query with dns2. */
+export function decodeQuery(message: Uint8Array, head: QueryHead): DnsQuery {
   const packet = decodeSafely(message, head);
   const question = packet?.questions[0];
   const [opt, secondOpt] = packet?.additionals.filter(({ type }) => type === TYPE.OPT) ?? [];
@@ -106,7 +142,7 @@ export function readQuery(message: Uint8Array): DnsQuery | undefined {
     ...(opt && { edns: true, udpBytes: opt.class, dnssecOk: opt.doFlag === true }),
     id: readUint16(message, 0),
     opcode,
-    name: question?.name.replace(/[^\w.-]/g, UNUSABLE_BYTE).toLowerCase() ?? "",
+    name: question === undefined ? "" : readName(message, head.questionEnd),
     class: question?.class ?? 0,
     problem,
   };
@@ -126,12 +162,19 @@ function decodeSafely(message: Uint8Array, { questionEnd, isPlain }: QueryHead):
   if (!isSmall || questionEnd === DNS_HEADER_BYTES) return undefined;
   // dns2 reads one byte past a client subnet such as an IPv6 /56, which public resolvers send.
   const copy = Buffer.concat([message], message.length + Number(isPlain));
-  // dns2 joins labels with dots, so a dot inside a label would read as the label's end.
-  for (let at = DNS_HEADER_BYTES, lengthAt = at; at < questionEnd - 4; at++) {
-    if (at === lengthAt) lengthAt += 1 + (copy[at] ?? 0);
-    else if (copy[at] === DOT) copy[at] = 0;
-  }
   return Packet.parse(copy);
+}
+
+/** Reads the question's name. dns2 joins labels with dots, so with it a dot inside a label would read as the label's end. */
+function readName(message: Uint8Array, questionEnd: number): string {
+  // The name ends in a zero byte, which is followed by the type and the class.
+  const length = questionEnd - 5 - DNS_HEADER_BYTES;
+  for (let i = 0, lengthAt = 0; i < length; i++) {
+    const byte = message[DNS_HEADER_BYTES + i] ?? 0;
+    nameBytes[i] = i === lengthAt ? DOT : (NAME_CHARS[byte] ?? 0);
+    if (i === lengthAt) lengthAt += 1 + byte;
+  }
+  return nameBytes.toString("latin1", 1, length);
 }
 
 /** Returns `DNS_HEADER_BYTES` unless there is exactly one question (RFC 9619), complete and without a pointer. */

@@ -8,7 +8,7 @@ import { assert } from "#lib/assert.ts";
 import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { MemoryBudget, Meter } from "#lib/limits/memory-budget.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
-import { getLane, type Lane } from "#lib/limits/scheduler.ts";
+import { getLane, type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import { normalizeAddress } from "#lib/networks.ts";
 import { DNS_HEADER_BYTES, MESSAGE_BYTES_MAX } from "./protocol.ts";
 import type { DnsReply } from "./reply.ts";
@@ -258,7 +258,9 @@ class TcpConnection {
       for await (const message of messages) {
         this.#send(message);
         if (this.#socket.writableNeedDrain) await this.#waitForDrain();
-        await getLane(this.#socket).nextTurn();
+        // The records are built in this lane too. In the connection's own, the secondary would count as a light client, for
+        // which its transfer would have to rest.
+        await ownLane.nextTurn();
         if (this.#socket.destroyed) break;
       }
     } catch (error) {

@@ -12,7 +12,7 @@ import type { Networks } from "#lib/networks.ts";
 import type { RegistryChanges, RegistryVersion, RegistryView } from "../registry/journal.ts";
 import type { Token } from "../rules/cluster.ts";
 import type { PublishedCluster, RRset } from "../rules/dns/dns-records.ts";
-import { isHashedLabel, isHostLabel, plainLabelToToken } from "../rules/dns/domain-name.ts";
+import { hasOnlyHostLabels, isHashedLabel, plainLabelToToken } from "../rules/dns/domain-name.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { LiveTokens } from "../service/live-tokens.ts";
 import { MessageWriter } from "./message.ts";
@@ -303,7 +303,7 @@ export class ZoneContents {
  */
 function isTransferable(set: RRset): boolean {
   if (set.data.length > SET_RECORDS_MAX) return false;
-  return set.type !== "SRV" || set.data.every(({ target }) => target.split(".").every(isHostLabel));
+  return set.type !== "SRV" || set.data.every(({ target }) => hasOnlyHostLabels(target));
 }
 
 /** Returns the records of `sets` that `others` lacks. A record with another TTL counts as another record. */

@@ -5,7 +5,7 @@
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
 import type { RRset, Soa } from "../rules/dns/dns-records.ts";
-import { DOMAIN_LENGTH_MAX, isHostLabel, isWithin } from "../rules/dns/domain-name.ts";
+import { DOMAIN_LENGTH_MAX, hasOnlyHostLabels, isWithin } from "../rules/dns/domain-name.ts";
 
 export interface Zone {
   /** Lower case, no trailing dot. */
@@ -123,7 +123,8 @@ export function isName(text: string): boolean {
 
 /** Returns whether `name` is a proper subdomain of `ancestor`. Both must be in lower case. */
 export function isBelow(name: string, ancestor: string): boolean {
-  return ancestor === "" ? name !== "" : name.endsWith(`.${ancestor}`);
+  if (ancestor === "") return name !== "";
+  return name.length > ancestor.length && isWithin(name, ancestor);
 }
 
 /** Returns the label directly below `ancestor`: `c` for the name `a.b.c.d` and its ancestor `d`. */
@@ -160,7 +161,7 @@ export function toSoaSerial(index: number): number {
 function toMailboxName(address = ""): string | undefined {
   const [local = "", domain = ""] = address.split("@");
   const fits = local.length <= LABEL_CHARS_MAX && address.length <= DOMAIN_LENGTH_MAX;
-  if (!fits || !domain.split(".").every(isHostLabel)) return undefined;
+  if (!fits || !hasOnlyHostLabels(domain)) return undefined;
   return `${local.replaceAll(".", "\\.")}.${domain}`;
 }
 
@@ -174,13 +175,13 @@ function buildApexRecords(name: string, servers: readonly string[], addresses: r
 
 /** Returns a name's A and AAAA record sets. Addresses must be in dotted decimal or RFC 5952 form. */
 export function buildAddressSets(name: string, ttl: number, addresses: readonly string[]): RRset[] {
-  const distinct = [...new Set(addresses)];
+  const distinct = addresses.length > 1 ? [...new Set(addresses)] : addresses;
   const v4 = distinct.filter((address) => !address.includes(":"));
   const v6 = distinct.filter((address) => address.includes(":"));
-  return [
-    ...(v4.length > 0 ? [{ name, type: "A", ttl, data: v4 } as const] : []),
-    ...(v6.length > 0 ? [{ name, type: "AAAA", ttl, data: v6 } as const] : []),
-  ];
+  const sets: RRset[] = [];
+  if (v4.length > 0) sets.push({ name, type: "A", ttl, data: v4 });
+  if (v6.length > 0) sets.push({ name, type: "AAAA", ttl, data: v6 });
+  return sets;
 }
 
 function parseNameServerAddress(address: string): string {

@@ -23,7 +23,8 @@ type GuessPort = (peer: Endpoint) => number | undefined;
 
 /** Only the first member's scheme gets server records (dns/cluster-records.ts). Undefined if DNS can express no peer URL. */
 export function findServerScheme({ members }: PublishedCluster): Scheme | undefined {
-  return members.flatMap(({ peerUrls }) => parseEndpoints(peerUrls))[0]?.scheme;
+  const first = members.find(({ peerUrls }) => parseEndpoints(peerUrls).length > 0);
+  return first && parseEndpoints(first.peerUrls)[0]?.scheme;
 }
 
 /** @param clientPort `--dns-client-port`, if it is set. */
@@ -39,11 +40,12 @@ export function listClientTargets(
       const listed = members.find(({ id }) => id === entry.listedId);
       return { id: entry.id, listed, endpoints: listObservedEndpoints(cluster, entry, listed, guessPort) };
     });
-  return members.flatMap((member) => {
-    if (hasReported && (member.isLearner || member.name === "")) return [];
+  const serving = hasReported ? members.filter(({ isLearner, name }) => !isLearner && name !== "") : members;
+  return serving.map((member) => {
     const peers = parseEndpoints(member.peerUrls).filter((peer) => peer.scheme === scheme);
     const endpoints =
-      listReportedEndpoints(member, peers) ?? peers.flatMap((it) => assume(cluster, it, guessPort));
+      listReportedEndpoints(member, peers) ??
+      peers.map((it) => assume(cluster, it, guessPort)).filter((it) => it !== undefined);
     return { id: member.id, listed: member, endpoints };
   });
 }
@@ -56,11 +58,10 @@ function createGuess(
   { members, needsConvention }: PublishedCluster,
   clientPort: number | undefined,
 ): GuessPort {
-  const firsts = members.flatMap(({ peerUrls }) => parseEndpoints(peerUrls).slice(0, 1));
-  const byHost = Map.groupBy(firsts, ({ host }) => host.toLowerCase());
-  const sharedHosts = new Set(
-    [...byHost].filter(([, sharing]) => usePortBelow(sharing)).map(([host]) => host),
-  );
+  const firsts = members.map(({ peerUrls }) => parseEndpoints(peerUrls)[0]).filter((it) => it !== undefined);
+  const sharedHosts = new Set<string>();
+  for (const [host, sharing] of Map.groupBy(firsts, (first) => first.host.toLowerCase()))
+    if (usePortBelow(sharing)) sharedHosts.add(host);
   return ({ host, port }) => {
     if (sharedHosts.has(host.toLowerCase())) return port - 1;
     return clientPort ?? (needsConvention && port !== DEFAULT_PEER_PORT ? undefined : DEFAULT_CLIENT_PORT);
@@ -72,14 +73,15 @@ function createGuess(
  * default client port then, and by convention use that one, like etcd's 2379 and 2380. A token's page assumes the same.
  */
 function usePortBelow(peers: readonly Endpoint[]): boolean {
+  if (peers.length < 2) return false;
   const ports = new Set(peers.map(({ port }) => port));
-  return peers.length > 1 && peers.every(({ port }) => port > 1 && !ports.has(port - 1));
+  return peers.every(({ port }) => port > 1 && !ports.has(port - 1));
 }
 
 /** Returns the endpoint that follows from a peer URL and the token's settings, if any does. */
-function assume({ settings }: PublishedCluster, peer: Endpoint, guessPort: GuessPort): Endpoint[] {
+function assume({ settings }: PublishedCluster, peer: Endpoint, guessPort: GuessPort): Endpoint | undefined {
   const port = settings.clientPort ?? guessPort(peer);
-  return port === undefined ? [] : [{ ...peer, scheme: settings.clientScheme ?? peer.scheme, port }];
+  return port === undefined ? undefined : { ...peer, scheme: settings.clientScheme ?? peer.scheme, port };
 }
 
 /** A signed report's client URLs are used as they are. If other machines can use none, the peers' hosts stand in. */
@@ -87,6 +89,7 @@ function listReportedEndpoints(
   { clientUrls }: ReportedMember,
   peers: readonly Endpoint[],
 ): readonly Endpoint[] | undefined {
+  if (clientUrls.length === 0) return undefined;
   const urls = parseKnownUrls(clientUrls);
   const reachable = parseEndpoints(urls.filter((url) => !isLocalOnly(url)).map(({ text }) => text));
   if (reachable.length > 0) return reachable;
@@ -118,7 +121,7 @@ function listObservedEndpoints(
       (clientPort === undefined
         ? (urls.find((url) => url.scheme === (clientScheme ?? peer.scheme)) ?? urls[0])
         : undefined);
-    if (best === undefined) return assume(cluster, peer, guessPort);
+    if (best === undefined) return assume(cluster, peer, guessPort) ?? [];
     return { ...peer, port: best.port, scheme: clientScheme ?? best.scheme };
   });
 }

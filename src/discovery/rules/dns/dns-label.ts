@@ -8,9 +8,16 @@ import { toHashedLabel } from "#discovery-api/signed/token-domain.ts";
 import type { OpenCluster } from "../cluster.ts";
 import { getCustomLabel, isMintedToken } from "./domain-name.ts";
 
+/** A request needs its token's label several times in a row, and each hash takes a microsecond or two. */
+const last: { token: string; label: string | undefined } = { token: "", label: undefined };
+
 /** Returns the hash of a minted or signed token, which is the same at every service. A custom token has none. */
 export function computeHashedLabel(token: string): string | undefined {
-  return isMintedToken(token) || SIGNED_TOKEN.test(token) ? toHashedLabel(token) : undefined;
+  if (token !== last.token) {
+    last.label = isMintedToken(token) || SIGNED_TOKEN.test(token) ? toHashedLabel(token) : undefined;
+    last.token = token;
+  }
+  return last.label;
 }
 
 export type LabelSource = Pick<OpenCluster, "token" | "isTokenLabel">;

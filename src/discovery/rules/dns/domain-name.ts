@@ -6,10 +6,7 @@ import { rejectRequest } from "../rejection.ts";
 /** The longest name, without its trailing dot (RFC 1035 §2.3.4). */
 export const DOMAIN_LENGTH_MAX = 253;
 
-/**
- * Clients choose the hosts, and dns2's time for a name grows with the square of its labels. One answer full of names
- * with 120 labels would block the service for 100 ms. No real host comes near this limit.
- */
+/** Clients choose the hosts, and each label adds to the work for an answer. No real host comes near this limit. */
 export const HOST_LABELS_MAX = 32;
 
 /** `client.DOMAIN` has the addresses of all members, for programs that take one host name. */
@@ -17,12 +14,20 @@ export const CLIENT_LABEL = "client";
 
 /** RFC 1123 §2.1, plus the underscore, which is common in container networks. */
 const LABEL = /^\w(?:[\w-]{0,61}\w)?$/;
+const HOST_LABEL = /[a-zA-Z\d](?:[a-zA-Z\d-]{0,61}[a-zA-Z\d])?/.source;
+const ONE_HOST_LABEL = new RegExp(`^${HOST_LABEL}$`);
+const HOST_LABELS = new RegExp(`^${HOST_LABEL}(?:\\.${HOST_LABEL})*$`);
 const CUSTOM_FOLDER = "discovery/";
 const HASHED_LABEL = new RegExp(`^${HASHED_LABEL_PREFIX}[0-9a-f]{32}$`);
 
 /** Returns whether the text is a host name label, in any case (RFC 1123 §2.1). */
 export function isHostLabel(label: string): boolean {
-  return LABEL.test(label) && !label.includes("_");
+  return ONE_HOST_LABEL.test(label);
+}
+
+/** Returns whether `isHostLabel` is true for every label of a name. */
+export function hasOnlyHostLabels(name: string): boolean {
+  return HOST_LABELS.test(name);
 }
 
 /** Returns a name in lower case without its trailing dot, or undefined if it is invalid. Underscores are allowed. */
@@ -52,7 +57,8 @@ export function normalizeDomain(text: string): string | undefined {
 
 /** Returns whether `domain` is `parent` or a subdomain of it. Both must be normalised. */
 export function isWithin(domain: string, parent: string): boolean {
-  return domain === parent || domain.endsWith(`.${parent}`);
+  const dotAt = domain.length - parent.length - 1;
+  return dotAt < 0 ? domain === parent : domain[dotAt] === "." && domain.endsWith(parent);
 }
 
 /** Returns whether a lower-case label has the form that `computeHashedLabel` reserves. No token has this form. */

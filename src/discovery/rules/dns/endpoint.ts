@@ -20,26 +20,26 @@ const parsed = new WeakMap<readonly string[], readonly Endpoint[]>();
 
 /** Parses the URLs, and skips those that DNS cannot express. */
 export function parseEndpoints(urls: readonly string[]): readonly Endpoint[] {
-  const endpoints = parsed.get(urls) ?? urls.flatMap(parseEndpoint);
-  parsed.set(urls, endpoints);
-  return endpoints;
+  return parsed.getOrInsertComputed(urls, () => urls.map(parseEndpoint).filter((each) => each !== undefined));
 }
 
-function parseEndpoint(url: string): Endpoint[] {
-  const [, scheme, v6, host = "", portText] = PEER_URL.exec(url) ?? [];
+function parseEndpoint(url: string): Endpoint | undefined {
+  const [, schemeText, v6, host = "", portText] = PEER_URL.exec(url) ?? [];
   const port = Number(portText);
-  if (scheme === undefined || port < 1 || port > 65_535) return [];
-  const rest = { scheme: scheme.toLowerCase() === "https" ? "https" : "http", port } as const;
+  if (schemeText === undefined || port < 1 || port > 65_535) return undefined;
+  const scheme = schemeText.toLowerCase() === "https" ? "https" : "http";
   if (v6 !== undefined) {
     // An address with a zone (`fe80::1%eth0`) means nothing on another machine.
-    if (v6.includes("%") || !ipaddr.IPv6.isValid(v6)) return [];
-    return [{ ...rest, host: ipaddr.process(v6).toString(), isAddress: true }];
+    if (v6.includes("%") || !ipaddr.IPv6.isValid(v6)) return undefined;
+    return { scheme, port, host: ipaddr.process(v6).toString(), isAddress: true };
   }
   // Test the pattern first, because ipaddr.js builds an error with a stack trace for a host name, which is slow.
   if (/^[\d.]+$/.test(host) && ipaddr.IPv4.isValidFourPartDecimal(host))
-    return [{ ...rest, host, isAddress: true }];
+    return { scheme, port, host, isAddress: true };
   const name = host.replace(/\.$/, "");
-  return name.split(".").length <= HOST_LABELS_MAX ? [{ ...rest, host: name, isAddress: false }] : [];
+  return name.split(".").length <= HOST_LABELS_MAX
+    ? { scheme, port, host: name, isAddress: false }
+    : undefined;
 }
 
 export function formatEndpoint({ scheme, host, port }: Endpoint): string {

@@ -52,7 +52,7 @@ describe("message.ts assembles messages and writes SOA records itself, because d
   });
 });
 
-describe("message.ts prepares some data, because dns2", () => {
+describe("message.ts writes TXT records itself and prepares IPv6 addresses, because dns2", () => {
   test("corrupts a TXT string of more than 255 bytes", () => {
     const text = "x".repeat(300);
     expect(Packet.parse(encode([record("TXT", { data: text })])).errors).toHaveLength(1);

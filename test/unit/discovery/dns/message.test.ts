@@ -111,6 +111,21 @@ describe("a written message", () => {
     );
   });
 
+  test("has the same bytes for a record as dns2 writes", async () => {
+    await fc.assert(
+      fc.property(set, (each) => {
+        fc.pre(each.type === "SRV" || each.type === "A" || each.type === "TXT");
+        const common = { name: "", type: TYPE[each.type], class: 1, ttl: each.ttl };
+        const records = each.data.map((data) => {
+          const fields = { SRV: data, A: { address: data }, TXT: { data } }[each.type as string] as object;
+          return Packet.Resource.encode(new Packet.Resource({ ...common, ...fields }));
+        });
+        expect(encodeSets({ ...each, name: "" }).subarray(12)).toEqual(Buffer.concat(records));
+      }),
+      { numRuns: 300 },
+    );
+  });
+
   test("never exceeds its limit, and a set that does not fit leaves no trace", async () => {
     await fc.assert(
       fc.property(fc.array(set, { maxLength: 12 }), fc.integer({ min: 100, max: 900 }), (sets, bytesMax) => {

@@ -3,7 +3,8 @@ import { Packet } from "dns2";
 import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { OPCODE, RCODE } from "#discovery/dns/protocol.ts";
-import { checkQuery, readQuery, readQueryHead } from "#discovery/dns/query.ts";
+import { checkQuery, decodeQuery, readQuery, readQueryHead } from "#discovery/dns/query.ts";
+import { must } from "#lib/assert.ts";
 import { buildDnsQuery } from "./zone-text.ts";
 
 const letters = fc.constantFrom(...Array.from("abcxyzABCXYZ0189-_"));
@@ -41,6 +42,27 @@ describe("a well-formed query", () => {
         expect(ours).toMatchObject({ ...readQueryHead(message), isPlain: true });
       }),
       { numRuns: 1000 },
+    );
+  });
+
+  test("is read without dns2 as it is with dns2, whatever the bytes of its name", async () => {
+    const anyLabel = fc
+      .uint8Array({ minLength: 1, maxLength: 12 })
+      .map((bytes) => Array.from(bytes, (byte) => `\\${String(byte).padStart(3, "0")}`).join(""));
+    await fc.assert(
+      fc.property(shape, fc.array(anyLabel, { maxLength: 4 }), (given, labels) => {
+        const message = buildDnsQuery({ ...given, name: [...labels, given.name].join(".") });
+        const head = must(readQueryHead(message), () => "no head");
+        expect(head.isPlain).toBe(true);
+        expect(readQuery(message)).toEqual(decodeQuery(message, head));
+        const usable = labels.map((text) =>
+          text.replaceAll(/\\(\d+)/g, (_all, code) =>
+            String.fromCharCode(Number(code)).replace(/[^\w-]/, "\0"),
+          ),
+        );
+        expect(readQuery(message)?.name).toBe([...usable, given.name].join(".").toLowerCase());
+      }),
+      { numRuns: 500 },
     );
   });
 

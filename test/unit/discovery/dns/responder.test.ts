@@ -345,7 +345,7 @@ describe("the work for a question is bounded", () => {
     expect(responder.stats).toMatchObject({ misses: 1, hits: 1 });
   });
 
-  test("a host with more than 32 labels, which dns2 is slow to encode, is not published", async () => {
+  test("a host with more than 32 labels is not published", async () => {
     const { discovery, responder } = setUp();
     discovery.create(TOKEN, { size: 2 });
     for (const labels of [32, 33]) discovery.register(TOKEN, `m${labels}=http://${"a.".repeat(labels)}:2380`);
@@ -364,6 +364,34 @@ describe("the work for a question is bounded", () => {
       ]);
     }
     expect(discovery.reads).toHaveLength(1);
+  });
+
+  test("a missing name below a token whose records are cached is answered at once", async () => {
+    const { discovery, responder } = setUp();
+    fill(discovery, 3);
+    await ask(responder, { name: SERVERS, type: "SRV" });
+    const query = buildDnsQuery({ name: `nothing.${getTokenDomain(TOKEN)}`, type: "A" });
+    expect(isSync(responder.respond(query, UDP))).toBe(true);
+  });
+
+  test("missing names of one length share an answer, but each gets its own question and its zone's SOA", async () => {
+    const { responder } = setUp();
+    // The first name ends in the name server's, so a compression pointer could refer to it.
+    for (const [prefix, zone, type] of [
+      ["a.ns", ZONE, "A"],
+      ["WxYz", ZONE, "SRV"],
+      ["ab.c", ZONE, "TXT"],
+      ["longer.name", ZONE, "A"],
+      ["same.length", "example.com", "A"],
+    ] as const) {
+      const name = `${prefix}.${zone}`;
+      const reply = await ask(responder, { name, type });
+      expect(formatReply(reply)).toMatch(/^NXDOMAIN/);
+      expect(dnsPacket.decode(reply)).toMatchObject({
+        questions: [{ name, type }],
+        authorities: [{ name: zone, data: { mname: `ns.${zone}`, rname: `hostmaster.${zone}` } }],
+      });
+    }
   });
 
   test("random names, types and letter case add nothing to the cache, so they evict nothing", async () => {

@@ -4,6 +4,7 @@ import { type AddressInfo, connect, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TCP_LIMITS, type TcpHandler, type TcpLimits, TcpServer } from "#discovery/dns/server-tcp.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
+import { Lane, ownLane } from "#lib/limits/scheduler.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { loopbackNetwork } from "#test/support/host/features.ts";
 import { requireFound } from "#test/support/lab/binaries.ts";
@@ -250,6 +251,18 @@ test("a streamed answer applies back-pressure, and stops when the client disconn
   client.close();
   await returned.promise;
   expect(errors).toEqual([]);
+});
+
+test("a streamed answer takes no turns in its client's lane, for which the building of its records would rest", async () => {
+  async function* twoMessages(): AsyncGenerator<Uint8Array> {
+    for (const i of [1, 2]) yield await Promise.resolve(numberedMessage(i));
+  }
+  const nextTurn = vi.spyOn(Lane.prototype, "nextTurn");
+  onTestFinished(() => nextTurn.mockRestore());
+  const client = await (await serve(() => twoMessages())).open();
+  await client.ask(numberedMessage(1));
+  expect(await client.next()).toEqual(numberedMessage(2));
+  expect(nextTurn.mock.contexts[0]).toBe(ownLane);
 });
 
 test("a streamed answer that fails closes the connection, and the error is reported", async () => {
