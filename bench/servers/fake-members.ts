@@ -2,9 +2,11 @@
 import { once } from "node:events";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import { Readable } from "node:stream";
+import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { renderMembers } from "#etcd-api/peers/member-json.ts";
 import { computeClusterId, formatId, toNumericId } from "#etcd-api/proto/member-id.ts";
+import type { KeepAliveClient } from "../keep-alive-client.ts";
 import { computeMemberId, MEMBERS } from "../zone.ts";
 
 const VERSION = JSON.stringify({ etcdserver: "3.6.0", etcdcluster: "3.6.0" });
@@ -27,7 +29,11 @@ export interface FakeCluster {
   members: readonly Member[];
   /** Replaces the answers of the members at these positions. */
   readonly misbehaviours: Map<number, (response: ServerResponse) => void>;
+  /** The number of requests that its members have got. */
+  requests: number;
 }
+
+export type PublishedCluster = FakeCluster & { readonly domain: string };
 
 export class FakeMembers {
   readonly #port: number;
@@ -52,9 +58,10 @@ export class FakeMembers {
       };
     });
     const clusterId = formatId(computeClusterId(members.map(({ id }) => id)));
-    const cluster: FakeCluster = { discoveryUrl, members, misbehaviours: new Map() };
+    const cluster: FakeCluster = { discoveryUrl, members, misbehaviours: new Map(), requests: 0 };
     for (const [at, host] of hosts.entries()) {
       const server = createServer(({ url }, response) => {
+        cluster.requests++;
         response.setHeader("X-Etcd-Cluster-Id", clusterId);
         const misbehave = cluster.misbehaviours.get(at);
         if (misbehave !== undefined) misbehave(response);
@@ -64,6 +71,16 @@ export class FakeMembers {
       await once(server.listen(this.#port, host), "listening");
     }
     return cluster;
+  }
+
+  /** Creates a token, starts its cluster, and registers the members. */
+  async boot(client: KeepAliveClient, serviceUrl: string): Promise<PublishedCluster> {
+    const url = await client.createToken(serviceUrl);
+    const cluster = await this.startCluster(url);
+    for (const [at, { peerUrls }] of cluster.members.entries())
+      await client.registerAt(url, at, peerUrls.join());
+    const { domain = "" } = JSON.parse((await client.send("GET", `${url}?status`)).text) as TokenStatus;
+    return Object.assign(cluster, { domain });
   }
 
   close(): void {

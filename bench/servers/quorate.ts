@@ -1,4 +1,4 @@
-/** `quorate serve` from this checkout or from the baseline: durable, without rate limits. */
+/** `quorate serve` from this checkout or from the baseline: durable, without rate limits, and without following. */
 import { getRepeatedly } from "../h2load.ts";
 import { findFreePort } from "../processes.ts";
 import { createServerFolder, type Run } from "../run.ts";
@@ -23,12 +23,12 @@ export async function startQuorate(
   run: Run,
   name: string,
   store?: Etcd,
-  { program } = THIS_CHECKOUT,
+  checkout = THIS_CHECKOUT,
   moreFlags: Readonly<Record<string, string>> = {},
 ): Promise<Quorate> {
   const httpPort = await findFreePort();
   const dnsPort = await findFreePort();
-  const url = `http://127.0.0.1:${httpPort}`;
+  const url = `${"--cert-file" in moreFlags ? "https" : "http"}://127.0.0.1:${httpPort}`;
   const flags: Readonly<Record<string, string>> = {
     "--listen-http": url,
     "--public-url": url,
@@ -41,11 +41,13 @@ export async function startQuorate(
     "--rate-limit": "0",
     "--client-limit": "0",
     "--dns-rate-limit": "0",
+    // Most members are made up, so the service must not connect to them. Versions before 0.9 never do.
+    ...(/ 0\.[0-8]\./.test(checkout.name) ? {} : { "--follow": "off" }),
     ...moreFlags,
   };
   const { pid, stop } = await run.processes.start(
     "server",
-    program,
+    checkout.program,
     ["serve", ...Object.entries(flags).flat()],
     async () => (await fetch(`${url}/health`)).ok,
   );

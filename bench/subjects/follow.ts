@@ -1,14 +1,13 @@
 /** Measures how quickly changes of live clusters reach DNS, and what looking costs, as more and more is in the way. */
 import { setTimeout as delay } from "node:timers/promises";
-import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { type KeepAliveClient, runInParallel } from "../keep-alive-client.ts";
+import { runInParallel } from "../keep-alive-client.ts";
 import { findFreePort, readCpuSeconds, readWrittenBytes } from "../processes.ts";
 import type { Report, Row } from "../report.ts";
 import { createResolver } from "../resolver.ts";
 import { printProgress, type Run } from "../run.ts";
 import { THIS_CHECKOUT } from "../servers/checkout.ts";
-import { type FakeCluster, FakeMembers, MISBEHAVIOURS } from "../servers/fake-members.ts";
+import { FakeMembers, MISBEHAVIOURS, type PublishedCluster } from "../servers/fake-members.ts";
 import { readResidentMebibytes } from "../servers/nodes.ts";
 import { type Quorate, startQuorate } from "../servers/quorate.ts";
 import { MEMBERS } from "../zone.ts";
@@ -22,15 +21,16 @@ const REST_MS = 60_000;
 const POLL_MS = 500;
 const WAIT_MS_MAX = 180_000;
 
-type Published = FakeCluster & { readonly domain: string };
-
 export async function measureFollowing(run: Run): Promise<Report> {
   // Otherwise, its caches would grow with the machine's memory.
-  const service = await startQuorate(run, "follow", undefined, THIS_CHECKOUT, { "--memory-limit": "512" });
+  const service = await startQuorate(run, "follow", undefined, THIS_CHECKOUT, {
+    "--follow": "private",
+    "--memory-limit": "512",
+  });
   const port = await findFreePort();
   const fakes = new FakeMembers(port);
   try {
-    const live = await runInParallel(LIVE_CLUSTERS, (client) => boot(client, service, fakes));
+    const live = await runInParallel(LIVE_CLUSTERS, (client) => fakes.boot(client, service.url));
     const rows = [await measure(service, live, `${LIVE_CLUSTERS} live clusters`)];
 
     const deadTokens = Math.min(run.tokens, DEAD_TOKENS_MAX);
@@ -44,7 +44,7 @@ export async function measureFollowing(run: Run): Promise<Report> {
     // In half of these clusters one member misbehaves, and in the others all do.
     const kinds = Object.values(MISBEHAVIOURS);
     await runInParallel(MISBEHAVING_CLUSTERS, async (client, n) => {
-      const { misbehaviours } = await boot(client, service, fakes);
+      const { misbehaviours } = await fakes.boot(client, service.url);
       const count = n < MISBEHAVING_CLUSTERS / 2 ? 1 : MEMBERS;
       for (let at = 0; at < count; at++) misbehaviours.set(at, kinds[n % kinds.length] ?? MISBEHAVIOURS.hang);
     });
@@ -55,19 +55,10 @@ export async function measureFollowing(run: Run): Promise<Report> {
   }
 }
 
-async function boot(client: KeepAliveClient, service: Quorate, fakes: FakeMembers): Promise<Published> {
-  const url = await client.createToken(service.url);
-  const cluster = await fakes.startCluster(url);
-  for (const [at, { peerUrls }] of cluster.members.entries())
-    await client.registerAt(url, at, peerUrls.join());
-  const { domain = "" } = JSON.parse((await client.send("GET", `${url}?status`)).text) as TokenStatus;
-  return Object.assign(cluster, { domain });
-}
-
-async function measure(service: Quorate, live: readonly Published[], load: string): Promise<Row> {
+async function measure(service: Quorate, live: readonly PublishedCluster[], load: string): Promise<Row> {
   const resolver = createResolver(service.dnsPort);
   /** Returns the seconds until all these clusters have client records with their own ports, and with none for a hanging member. */
-  const timeRecords = async (clusters: readonly Published[]): Promise<number> => {
+  const timeRecords = async (clusters: readonly PublishedCluster[]): Promise<number> => {
     const start = performance.now();
     for (const { domain, members, misbehaviours } of clusters) {
       const ports = members.flatMap(({ clientUrls }, at) =>
