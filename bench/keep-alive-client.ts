@@ -19,6 +19,7 @@ export class KeepAliveClient {
       const outgoing = request(url, { method, headers, agent: this.#agent }, (response) => {
         let text = "";
         response.setEncoding("utf8").on("data", (chunk: string) => (text += chunk));
+        response.on("error", reject);
         response.on("end", () => {
           const status = response.statusCode ?? 0;
           if (status >= 400)
@@ -58,6 +59,10 @@ export class KeepAliveClient {
   close(): void {
     this.#agent.destroy();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 /** Returns a token's URL at another front end. */
@@ -73,9 +78,8 @@ export async function runInParallel<T>(
   const results: T[] = [];
   let next = 0;
   const work = async (): Promise<void> => {
-    const client = new KeepAliveClient();
+    using client = new KeepAliveClient();
     for (let at = next++; at < count; at = next++) results[at] = await job(client, at);
-    client.close();
   };
   await Promise.all(Array.from({ length: 100 }, work));
   return results;

@@ -7,6 +7,7 @@ import { join, resolve } from "node:path";
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { boolean, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
+import { formatRatios, hasFailed } from "./breadth/ratios.ts";
 import { describeMachine, formatMachine } from "./machine.ts";
 import { captureOutput, findProgram, Processes } from "./processes.ts";
 import { formatComparison, formatTable, type Report } from "./report.ts";
@@ -14,6 +15,7 @@ import { printProgress, type Run } from "./run.ts";
 import { saveOverview, saveSubject } from "./save.ts";
 import { findBaseline } from "./servers/checkout.ts";
 import { measureBootstraps } from "./subjects/bootstrap.ts";
+import { BREADTH_SUBJECTS } from "./subjects/breadth.ts";
 import { measureDns } from "./subjects/dns.ts";
 import { measureFollowing } from "./subjects/follow.ts";
 import { measureFootprint } from "./subjects/footprint.ts";
@@ -58,21 +60,30 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   "v3/keys": { heading: "The v3 API with many keys", measure: measureManyKeys },
   kubernetes: { heading: "A Kubernetes-like load", measure: measureKubernetes },
   overload: { heading: "Three nodes beside busy loops", measure: measureOverload, needsAllCores: true },
+  ...BREADTH_SUBJECTS,
 };
 
+/** This name is not a subject of its own, and stands for all of its parts. */
+const BREADTH = "breadth";
+
 const subject = (name: string): string => {
-  if (!Object.hasOwn(SUBJECTS, name)) throw new Error(`expected ${Object.keys(SUBJECTS).join(", ")}`);
+  const names = [...Object.keys(SUBJECTS), BREADTH];
+  if (!names.includes(name)) throw new Error(`expected ${names.join(", ")}`);
   return name;
 };
 
 const FLAGS = {
   "What to measure": {
-    only: list("Only these subjects, from the list below; new also selects its parts, such as new/etcd", {
-      placeholder: "SUBJECT",
-      each: subject,
-    }),
+    only: list(
+      "Only these subjects, from the list below; new and breadth also select their parts, such as new/etcd",
+      {
+        placeholder: "SUBJECT",
+        each: subject,
+      },
+    ),
     skip: list("Leave out these subjects, such as v3/keys", { placeholder: "SUBJECT", each: subject }),
-    rows: text("Only the rows of v3 whose title matches, such as 'txn.*3 nodes'", "", "REGEXP"),
+    rows: text("Only the rows of v3 and breadth whose title matches, such as 'txn.*3 nodes'", "", "REGEXP"),
+    scale: integer("Size of the large inputs of breadth, in percent", 100, 1, 1000),
     clusters: integer("Clusters in the larger DNS zone", 300, 2, 60_000),
     keys: integer("Keys of the v3 keyspace that is restarted", 1_000_000, 1000, 10_000_000),
     megabytes: integer("Size of the data in the Kubernetes-like load", 2000, 20, 6000),
@@ -95,7 +106,7 @@ const FLAGS = {
   },
   "How long": {
     quick: boolean("Two rounds of two seconds, unless --rounds or --seconds say otherwise"),
-    seconds: integer("Length of one measurement", 5, 1, 600),
+    seconds: integer("Length of one measurement; breadth takes a twentieth of it", 5, 1, 600),
     rounds: integer("Measurements of each server; the median counts", 3, 1, 100),
   },
   "Where and how": {
@@ -128,6 +139,7 @@ async function main(argv: readonly string[]): Promise<number> {
     seconds: values.quick && !given.has("seconds") ? 2 : values.seconds,
     rounds: values.quick && !given.has("rounds") ? 2 : values.rounds,
     rows: new RegExp(values.rows),
+    scale: values.scale / 100,
     clusters: values.clusters,
     keys: values.keys,
     megabytes: values.megabytes,
@@ -148,7 +160,7 @@ async function main(argv: readonly string[]): Promise<number> {
   let failed = false;
   for (const [name, { heading, measure, load, needsAllCores }] of Object.entries(SUBJECTS)) {
     if (values.only.length > 0 && !values.only.some((only) => `${name}/`.startsWith(`${only}/`))) continue;
-    if (values.skip.includes(name)) continue;
+    if (values.skip.includes(name) || (name.startsWith(BREADTH) && values.skip.includes(BREADTH))) continue;
     printProgress(`== ${name}`);
     if (load !== undefined && findProgram(load) === undefined) {
       reports.push({ comparisons: [], missing: [`${name}: ${load} is not installed`] });
@@ -179,10 +191,11 @@ async function main(argv: readonly string[]): Promise<number> {
     tables: reports.flatMap(({ tables = [] }) => tables),
     missing: reports.flatMap(({ missing }) => missing),
   };
+  const ratios = reports.flatMap((each) => each.ratios ?? []);
   const conditions = [
     `load     ${readWrkVersion()}, ${readDnsperfVersion()}, ${readH2loadVersion()}; ${run.rounds} rounds of ${run.seconds} s in turn, the median counts`,
     processes.pinned
-      ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0; overload uses all cores"
+      ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0; overload and breadth use all cores"
       : "cores    not pinned: servers and load share all cores",
   ];
   process.stdout.write(
@@ -193,11 +206,12 @@ async function main(argv: readonly string[]): Promise<number> {
       "",
       ...report.comparisons.map((comparison) => `${formatComparison(comparison)}\n`),
       ...report.tables.map((table) => `${formatTable(table)}\n`),
+      ...(ratios.length > 0 ? [`${formatRatios(ratios)}\n`] : []),
       ...report.missing.map((what) => `not compared: ${what}`),
       "",
     ].join("\n"),
   );
-  return failed ? 1 : 0;
+  return failed || ratios.some(hasFailed) ? 1 : 0;
 }
 
 function describeSubjects(): string {

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { accessSync, constants, readFileSync } from "node:fs";
+import { accessSync, constants, globSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { delimiter, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -166,6 +166,58 @@ export function readCpuSeconds(pids: readonly number[]): number {
     return Number(fields[11]) + Number(fields[12]);
   });
   return ticks.reduce((sum, value) => sum + value, 0) / TICKS_PER_SECOND;
+}
+
+/** Returns a function that gives the CPU milliseconds that these processes have used since this call. */
+export function startCpuClock(pids: readonly number[]): () => number {
+  const secondsBefore = readCpuSeconds(pids);
+  const threadsBefore = readThreadMs(pids);
+  return () => readCpuMs(pids, secondsBefore, threadsBefore);
+}
+
+/**
+ * Like `readCpuSeconds`, but exact enough for short work. The threads' own clocks are exact, but they vanish with a
+ * thread. The process's clock includes such threads, but has steps of 10 ms.
+ */
+export function readCpuMs(
+  pids: readonly number[],
+  secondsBefore = 0,
+  threadsBefore = new Map<string, number>(),
+): number {
+  const coarseMs = (readCpuSeconds(pids) - secondsBefore) * 1000;
+  let exactMs = 0;
+  for (const [thread, ms] of readThreadMs(pids)) exactMs += ms - (threadsBefore.get(thread) ?? 0);
+  // User time and system time can each be one step ahead.
+  const errorMs = (2 * pids.length * 1000) / TICKS_PER_SECOND;
+  return exactMs === 0 || coarseMs > exactMs + errorMs ? coarseMs : exactMs;
+}
+
+function readThreadMs(pids: readonly number[]): Map<string, number> {
+  const entries = pids.flatMap((pid) => readThreadFiles(pid, "schedstat"));
+  return new Map(entries.map(([path, text]) => [path, Number.parseInt(text, 10) / 1e6]));
+}
+
+/** Returns the children of a process, their children, and so on. */
+export function listDescendants(pid: number): number[] {
+  const children = readThreadFiles(pid, "children").flatMap(([, text]) => text.match(/\d+/g) ?? []);
+  return children.map(Number).flatMap((child) => [child, ...listDescendants(child)]);
+}
+
+function readThreadFiles(pid: number, name: string): (readonly [path: string, text: string])[] {
+  return globSync(`/proc/${pid}/task/*/${name}`).flatMap((path) => {
+    try {
+      return [[path, readFileSync(path, "utf8")] as const];
+    } catch {
+      // The thread has just ended.
+      return [];
+    }
+  });
+}
+
+/** Ends a server whose data is no longer needed. On SIGTERM, a leader would first wait for a successor. */
+export async function kill({ pid, stop }: Running): Promise<void> {
+  process.kill(pid, "SIGKILL");
+  await stop();
 }
 
 /** Returns how much a process has sent to storage so far (proc(5)). */

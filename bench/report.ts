@@ -1,5 +1,5 @@
 /** The results of a run and their formatting. */
-import type { Sample } from "./rounds.ts";
+import type { Measured, Sample } from "./rounds.ts";
 
 export type Better = "more" | "less";
 
@@ -24,9 +24,31 @@ export interface Table {
 
 export type Row = Readonly<Record<string, string | number>>;
 
+/** Wall time per operation, CPU time per second at rest, or resident memory. */
+export type Unit = "ms" | "ms/s" | "MiB";
+
+/** A contender's medians, or the reason why it has none. */
+export type Outcome =
+  | { readonly type: "measured"; readonly cost: Measured }
+  | { readonly type: "absent" | "failed"; readonly reason: string };
+
+/** One row of `breadth` beside one peer. */
+export interface Ratio {
+  readonly title: string;
+  readonly unit: Unit;
+  /** The highest ratio that we aim for. For memory, it is the most MiB instead. */
+  readonly aim: number | undefined;
+  readonly peerName: string;
+  readonly ours: Outcome;
+  readonly peer: Outcome;
+  readonly baseline: Outcome | undefined;
+}
+
 export interface Report {
   readonly comparisons: readonly Comparison[];
   readonly tables?: readonly Table[];
+  /** The rows of `breadth`, whose groups share one table. */
+  readonly ratios?: readonly Ratio[];
   /** The comparisons that were skipped, each with its reason. */
   readonly missing: readonly string[];
 }
@@ -83,7 +105,7 @@ export function formatTable({ title, rows }: Table): string {
 }
 
 /** Aligns columns of text to the left and all others to the right. */
-function align(rows: readonly (readonly string[])[], isText: (column: number) => boolean): string[] {
+export function align(rows: readonly (readonly string[])[], isText: (column: number) => boolean): string[] {
   const getColumnWidth = (at: number): number => Math.max(...rows.map((row) => row[at]?.length ?? 0));
   return rows.map((row) =>
     row

@@ -10,8 +10,10 @@ export interface Run {
   /** Length of one measurement. */
   readonly seconds: number;
   readonly rounds: number;
-  /** Selects the rows of the subject `v3` by their titles. */
+  /** Selects the rows of the subjects `v3` and `breadth` by their titles. */
   readonly rows: RegExp;
+  /** The size of the large inputs of `breadth`, where 1 is the full size. */
+  readonly scale: number;
   /** Clusters in the DNS zone. */
   readonly clusters: number;
   /** The number of keys in the v3 restart measurement. */

@@ -21,6 +21,8 @@ export interface Service {
 export interface PublishedZone {
   readonly origin: string;
   readonly services: readonly Service[];
+  /** All records in the form of a master file, if a peer needs more than those of `services`. */
+  readonly file?: string;
 }
 
 export const MEMBERS = 3;
@@ -83,7 +85,8 @@ export async function checkAnswers(port: number, zone: PublishedZone, program: s
 }
 
 /** Formats the zone as a master file (RFC 1035 §5.1). */
-export function formatZoneFile({ origin, services }: PublishedZone): string {
+export function formatZoneFile({ origin, services, file }: PublishedZone): string {
+  if (file !== undefined) return file;
   const records = services.flatMap(({ name, targets }) =>
     targets.flatMap((target) => [
       `${name}. ${TTL_SECONDS} IN SRV 0 1 ${target.port} ${target.name}.`,

@@ -1,9 +1,10 @@
 /**
- * A minimal gRPC client that keeps the load generator from becoming the bottleneck. It has no TLS or compression, and
+ * A minimal gRPC client that keeps the load generator from becoming the bottleneck. It has no compression, and
  * indexes headers like grpc-go. It trusts the server, so use it only for benchmarks.
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { connect as connectTls, TLSSocket } from "node:tls";
 import { HpackDecoder } from "#etcd-api/server/http2/hpack-decoder.ts";
 import {
   FRAME_HEADER_BYTES,
@@ -23,12 +24,16 @@ const FIRST_DYNAMIC = 62;
 /** Compression flag and length. */
 const MESSAGE_HEAD_BYTES = 5;
 const OUTPUT_BYTES = 2 ** 16;
+/** Every server accepts frames of this size (RFC 9113 §4.2). */
+const FRAME_BYTES_MAX = 2 ** 14;
+/** `:method: POST` and the two values of `:scheme`, as indexes of the static table (RFC 7541, appendix A). */
+const STATIC = { post: 0x83, http: 0x86, https: 0x87 };
 
 export interface Listener {
   /** @param message A view that is valid only during the call. */
   readonly onMessage?: (message: Uint8Array) => void;
   /** Called for each DATA frame. Without `onMessage`, the frames are not assembled. */
-  readonly onData?: () => void;
+  readonly onData?: (bytes: number) => void;
   /** @param status `grpc-status`, or undefined if the stream was reset. */
   readonly onEnd: (status: string | undefined, text: string) => void;
 }
@@ -53,6 +58,7 @@ export class GrpcConnection {
   /** The last header block, if it added nothing to the dynamic table. */
   #lastHead: { readonly path: string; readonly block: Buffer } | undefined;
   readonly #authority: string;
+  readonly #token: string | undefined;
   #nextId = 1;
   #window = INITIAL_WINDOW;
   #streamWindow = INITIAL_WINDOW;
@@ -60,12 +66,13 @@ export class GrpcConnection {
   #input: Buffer | undefined;
   #output = Buffer.allocUnsafe(OUTPUT_BYTES);
   #length = 0;
-  /** Messages that wait for flow-control credit, in order. */
-  #held: { readonly stream: LoadStream; readonly message: Uint8Array; readonly isLast: boolean }[] = [];
+  /** DATA frames that wait for flow-control credit, in order. */
+  readonly #held: { readonly stream: LoadStream; readonly payload: Buffer; readonly flags: number }[] = [];
 
-  constructor(socket: Socket, authority: string) {
+  constructor(socket: Socket, authority: string, token?: string) {
     this.#socket = socket;
     this.#authority = authority;
+    this.#token = token;
     socket.setNoDelay(true);
     socket.on("data", (chunk: Buffer) => this.#read(chunk));
     socket.on("error", (error) => this.#fail(error.message));
@@ -78,11 +85,14 @@ export class GrpcConnection {
     this.#sendWindowUpdate(WINDOW_MAX - INITIAL_WINDOW);
   }
 
-  static async open(url: string): Promise<GrpcConnection> {
-    const { hostname, port } = new URL(url);
-    const socket = connect(Number(port), hostname);
-    await once(socket, "connect");
-    return new GrpcConnection(socket, `${hostname}:${port}`);
+  /** @param token The result of `Authenticate`, which is then sent with every call. */
+  static async open(url: string, token?: string): Promise<GrpcConnection> {
+    const parsed = new URL(url);
+    const address = { host: parsed.hostname, port: Number(parsed.port) };
+    const isSecure = parsed.protocol === "https:";
+    const socket = isSecure ? connectTls({ ...address, ALPNProtocols: ["h2"] }) : connect(address);
+    await once(socket, isSecure ? "secureConnect" : "connect");
+    return new GrpcConnection(socket, parsed.host, token);
   }
 
   open(path: string, listener: Listener): LoadStream {
@@ -95,8 +105,9 @@ export class GrpcConnection {
 
   send(stream: LoadStream, message: Uint8Array, isLast: boolean): void {
     const bytes = message.length + MESSAGE_HEAD_BYTES;
-    if (this.#held.length > 0 || bytes > this.#window || bytes > stream.window) {
-      this.#held.push({ stream, message, isLast });
+    if (this.#held.length > 0 || bytes > Math.min(this.#window, stream.window, FRAME_BYTES_MAX)) {
+      this.#hold(stream, message, isLast);
+      this.#sendHeld();
       return;
     }
     this.#window -= bytes;
@@ -117,10 +128,14 @@ export class GrpcConnection {
     this.#socket.destroy();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #encodeHeaders(path: string): Buffer {
     if (this.#lastHead?.path === path) return this.#lastHead.block;
     const entries = this.#headers.size;
-    const parts = [Buffer.of(0x83, 0x86)];
+    const parts = [Buffer.of(STATIC.post, this.#socket instanceof TLSSocket ? STATIC.https : STATIC.http)];
     const list = [
       [4, ":path", path],
       [1, ":authority", this.#authority],
@@ -130,7 +145,9 @@ export class GrpcConnection {
       ...list,
       [0, "te", "trailers"],
       [58, "user-agent", "bench"],
+      [0, "token", this.#token],
     ] as const) {
+      if (value === undefined) continue;
       const key = `${name}\n${value}`;
       const entry = this.#headers.get(key);
       if (entry !== undefined) {
@@ -228,9 +245,10 @@ export class GrpcConnection {
         if ((flags & FrameFlag.ack) !== 0) break;
         for (let at = 0; at < payload.length; at += 6) {
           if (payload.readUInt16BE(at) === Setting.initialWindowSize)
-            this.#streamWindow = payload.readUInt32BE(at + 2);
+            this.#resizeStreamWindows(payload.readUInt32BE(at + 2));
         }
         this.#writeFrame(FrameType.settings, FrameFlag.ack, 0, Buffer.alloc(0));
+        this.#sendHeld();
         break;
       case FrameType.ping:
         if ((flags & FrameFlag.ack) === 0) this.#writeFrame(FrameType.ping, FrameFlag.ack, 0, payload);
@@ -247,10 +265,34 @@ export class GrpcConnection {
     }
   }
 
+  /** The setting also applies to the streams that are already open (RFC 9113 §6.9.2). */
+  #resizeStreamWindows(bytes: number): void {
+    for (const stream of this.#streams.values()) stream.window += bytes - this.#streamWindow;
+    this.#streamWindow = bytes;
+  }
+
+  #hold(stream: LoadStream, message: Uint8Array, isLast: boolean): void {
+    const bytes = Buffer.concat([Buffer.alloc(MESSAGE_HEAD_BYTES), message]);
+    bytes.writeUInt32BE(message.length, 1);
+    for (let at = 0; at < bytes.length; at += FRAME_BYTES_MAX) {
+      const end = at + FRAME_BYTES_MAX;
+      const flags = isLast && end >= bytes.length ? FrameFlag.endStream : 0;
+      this.#held.push({ stream, payload: bytes.subarray(at, end), flags });
+    }
+  }
+
   #sendHeld(): void {
-    const held = this.#held;
-    this.#held = [];
-    for (const { stream, message, isLast } of held) this.send(stream, message, isLast);
+    for (let frame = this.#held[0]; frame !== undefined; frame = this.#held[0]) {
+      const { stream, payload, flags } = frame;
+      // A call that the server has ended gets no more credit.
+      if (this.#streams.has(stream.id)) {
+        if (payload.length > Math.min(this.#window, stream.window)) return;
+        this.#window -= payload.length;
+        stream.window -= payload.length;
+        this.#writeFrame(FrameType.data, flags, stream.id, payload);
+      }
+      this.#held.shift();
+    }
   }
 
   #onHeaders(stream: LoadStream | undefined, flags: number, block: Buffer): void {
@@ -280,7 +322,7 @@ export class GrpcConnection {
 
 function deliver(stream: LoadStream, payload: Buffer): void {
   const { onData, onMessage } = stream.listener;
-  onData?.();
+  onData?.(payload.length);
   if (onMessage === undefined) return;
   stream.missing -= payload.length;
   if (stream.missing > 0) {

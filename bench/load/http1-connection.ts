@@ -1,5 +1,6 @@
 /** A minimal HTTP/1.1 client. `node:http` needs more CPU for a request than the server under test does. */
 import { connect, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
 import { EnvironmentError } from "#lib/errors.ts";
 
 export interface Http1Response {
@@ -20,13 +21,14 @@ export class Http1Connection {
   #request = "";
   #pending: PromiseWithResolvers<Http1Response> | undefined;
 
-  constructor({ hostname, port, host }: URL) {
+  constructor({ protocol, hostname, port, host }: URL) {
     this.#headers = `HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: Go-http-client/1.1\r\n`;
     const callback = (bytes: number): boolean => {
       this.#receive(READ_BUFFER.toString("latin1", 0, bytes));
       return true;
     };
-    this.#socket = connect({ host: hostname, port: Number(port), onread: { buffer: READ_BUFFER, callback } });
+    const options = { host: hostname, port: Number(port), onread: { buffer: READ_BUFFER, callback } };
+    this.#socket = protocol === "https:" ? connectTls(options) : connect(options);
     this.#socket.on("error", (error) => this.#fail(error.message));
     this.#socket.on("end", () => this.#fail("the server closed the connection"));
   }
@@ -38,12 +40,20 @@ export class Http1Connection {
 
   /** @throws EnvironmentError unless the status is 200 or 201. */
   put(path: string, form: string): Promise<Http1Response> {
-    const headers = `Content-Length: ${form.length}\r\nContent-Type: application/x-www-form-urlencoded\r\n`;
-    return this.#send(`PUT ${path}`, headers, form);
+    return this.#send(`PUT ${path}`, describeBody(form, "application/x-www-form-urlencoded"), form);
+  }
+
+  /** @throws EnvironmentError unless the status is 200 or 201. */
+  post(path: string, json: string): Promise<Http1Response> {
+    return this.#send(`POST ${path}`, describeBody(json, "application/json"), json);
   }
 
   close(): void {
     this.#socket.destroy();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 
   #send(request: string, headers: string, body: string): Promise<Http1Response> {
@@ -68,6 +78,10 @@ export class Http1Connection {
   #fail(problem: string): void {
     this.#pending?.reject(new EnvironmentError("benchmark_failed", `${this.#request}: ${problem}`));
   }
+}
+
+function describeBody(body: string, type: string): string {
+  return `Content-Length: ${body.length}\r\nContent-Type: ${type}\r\n`;
 }
 
 /** Decodes a response's body. Returns undefined while the body is incomplete. */

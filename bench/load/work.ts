@@ -1,5 +1,6 @@
 /** The workloads of the v3 load generator. */
 
+import { hash } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
@@ -23,7 +24,7 @@ import { callOnce, GrpcConnection, type LoadStream } from "./grpc-connection.ts"
 
 const KV = "/etcdserverpb.KV/";
 const LEASE = "/etcdserverpb.Lease/";
-/** Puts per transaction in `fill`. This number fits in one frame. */
+/** The default number of puts per transaction in `fill`. */
 const FILL_OPS = 50;
 const FILL_AT_A_TIME = 8;
 const LEASE_TTL_SECONDS = 3600n;
@@ -51,6 +52,12 @@ export interface Result {
   readonly p50: number;
   readonly p99: number;
   readonly max: number;
+}
+
+export interface FillLoad extends Pick<Load, "url" | "keys" | "valueBytes"> {
+  readonly putsPerTxn?: number;
+  /** Whether the keys are written in a random order, which is the same in every run. */
+  readonly isShuffled?: boolean;
 }
 
 export interface CompactionLoad extends Load {
@@ -144,8 +151,9 @@ async function callRepeatedly(
 /**
  * All clients watch one key. Each put waits until every client has seen the previous put, and that wait is the reported
  * latency.
+ * @param onCreated Called when all watches exist.
  */
-export async function watch(load: Load): Promise<Result> {
+export async function watch(load: Load, onCreated?: () => void): Promise<Result> {
   const connections = await openAll(load);
   const writer = await GrpcConnection.open(load.url);
   const key = formatKey(0);
@@ -167,6 +175,7 @@ export async function watch(load: Load): Promise<Result> {
       if (--missing > 0) return;
       if (isCreated && !meter.record(startedAt, performance.now(), load.clients)) resolve();
       else {
+        if (!isCreated) onCreated?.();
         isCreated = true;
         next();
       }
@@ -219,16 +228,16 @@ export async function keepAlive(load: Load): Promise<Result> {
 }
 
 /** Puts the keys in rotation, in batched transactions. By default, it puts each key once. */
-export async function fill(load: Load, puts = load.keys): Promise<Result> {
-  const connections = await openAll({ ...load, connections: 1 });
-  const connection = pick(connections, 0);
+export async function fill(load: FillLoad, puts = load.keys): Promise<Result> {
+  using connection = await GrpcConnection.open(load.url);
+  const order = load.isShuffled === true ? shuffleIndexes(load.keys) : undefined;
   const withKey = createTemplate((key) =>
     encodeMessage(TxnRequestSchema, {
       success: [{ request: { case: "requestPut", value: { key, value: createValue(load) } } }],
     }),
   );
   const encodePut = (at: number): Uint8Array => {
-    const put = withKey(at % load.keys);
+    const put = withKey(order?.[at % load.keys] ?? at % load.keys);
     // The value is the last field.
     makeUnique(put, put.length - load.valueBytes);
     return put;
@@ -239,7 +248,7 @@ export async function fill(load: Load, puts = load.keys): Promise<Result> {
   const worker = async (): Promise<void> => {
     while (next < puts) {
       const from = next;
-      next = Math.min(from + FILL_OPS, puts);
+      next = Math.min(from + (load.putsPerTxn ?? FILL_OPS), puts);
       // Joining encoded messages joins their lists, so this is one transaction with all the puts.
       const request = Buffer.concat(Array.from({ length: next - from }, (_, at) => encodePut(from + at)));
       const startedAt = performance.now();
@@ -248,7 +257,6 @@ export async function fill(load: Load, puts = load.keys): Promise<Result> {
     }
   };
   await Promise.all(Array.from({ length: FILL_AT_A_TIME }, worker));
-  connection.close();
   return {
     perSecond: (puts / (performance.now() - start)) * 1000,
     answers: puts,
@@ -306,8 +314,17 @@ function pick(connections: readonly GrpcConnection[], client: number): GrpcConne
 const toCallError = (what: string, status: string | undefined, text: string): EnvironmentError =>
   new EnvironmentError("benchmark_failed", `${what}: status ${status}: ${text}`);
 
+/** Returns the numbers below `count`, sorted by their hashes. */
+function shuffleIndexes(count: number): number[] {
+  const hashed = Array.from({ length: count }, (_, at) => ({ at, rank: hash("sha1", String(at)) }));
+  return hashed.toSorted((a, b) => (a.rank < b.rank ? -1 : 1)).map(({ at }) => at);
+}
+
+/** The range of the keys that `formatKey` returns. */
+export const ALL_KEYS = { key: Buffer.from("bench/"), rangeEnd: Buffer.from("bench0") };
+
 /** All keys have the same length. */
-function formatKey(at: number): Buffer {
+export function formatKey(at: number): Buffer {
   return Buffer.from(`bench/${String(at).padStart(10, "0")}`, "latin1");
 }
 

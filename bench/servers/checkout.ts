@@ -22,6 +22,11 @@ export const THIS_CHECKOUT: Checkout = {
   program: join(import.meta.dirname, "../../bin/quorate"),
 };
 
+/** Loads a checkout's built library. */
+export async function importApi({ program }: Pick<Checkout, "program">): Promise<typeof import("#index")> {
+  return (await import(join(program, "../../dist/index.js"))) as typeof import("#index");
+}
+
 /** Returns this checkout, followed by the baseline if there is one. */
 export function listCheckouts(run: Run): readonly Checkout[] {
   const baseline = findBaseline(run);

@@ -92,8 +92,13 @@ const knot: DnsPeer = {
   background-workers: 1
 database:
   storage: "${folder}/db"
+acl:
+  - id: loopback
+    address: 127.0.0.1
+    action: transfer
 zone:
   - domain: ${zone.origin}
+    acl: loopback
     file: "${folder}/zone"
     zonefile-sync: -1
 `,

@@ -13,6 +13,7 @@ export interface NodeKind {
   readonly program: string;
   /** The arguments before the shared flags. */
   readonly command: readonly string[];
+  readonly environment?: Readonly<Record<string, string>>;
 }
 
 export const QUORATE_NODE: NodeKind = {
@@ -83,7 +84,7 @@ export async function startCluster(
   for (let at = 1; at <= size; at++) {
     members.push({
       name: `${name}-${at}`,
-      url: `http://127.0.0.1:${await findFreePort()}`,
+      url: await findClientUrl(flags),
       peerUrl: `${flags.includes("--peer-auto-tls") ? "https" : "http"}://127.0.0.1:${await findFreePort()}`,
     });
   }
@@ -93,23 +94,42 @@ export async function startCluster(
   );
 }
 
-/** Starts a node with a discovery URL, and resolves when it is healthy. */
+async function findClientUrl(flags: readonly string[]): Promise<string> {
+  return `${flags.includes("--cert-file") ? "https" : "http"}://127.0.0.1:${await findFreePort()}`;
+}
+
+/**
+ * Starts a node with a discovery URL, and resolves when it is healthy.
+ * @param protocol The version of the discovery protocol.
+ */
 export async function startByToken(
   run: Run,
   kind: NodeKind,
   name: string,
   discoveryUrl: string,
+  protocol: "v2" | "v3" = "v2",
 ): Promise<Node> {
   const url = `http://127.0.0.1:${await findFreePort()}`;
   const peerUrl = `http://127.0.0.1:${await findFreePort()}`;
-  return start(run, kind, { name, url, peerUrl }, ["--discovery", discoveryUrl]);
+  const { origin, pathname } = new URL(discoveryUrl);
+  const flags = {
+    v2: ["--discovery", discoveryUrl],
+    v3: ["--discovery-token", pathname.slice(1), "--discovery-endpoints", origin],
+  };
+  return start(run, kind, { name, url, peerUrl }, flags[protocol]);
 }
 
 /** Starts a proxy for a cluster of one, and resolves when it forwards. */
-export async function startProxy(run: Run, kind: NodeKind, name: string, member: Node): Promise<Node> {
-  const url = `http://127.0.0.1:${await findFreePort()}`;
+export async function startProxy(
+  run: Run,
+  kind: NodeKind,
+  name: string,
+  member: Node,
+  moreFlags: readonly string[] = [],
+): Promise<Node> {
+  const url = await findClientUrl(moreFlags);
   const peerUrl = `http://127.0.0.1:${await findFreePort()}`;
-  const flags = ["--proxy", "on", "--initial-cluster", `member=${member.peerUrl}`];
+  const flags = ["--proxy", "on", "--initial-cluster", `member=${member.peerUrl}`, ...moreFlags];
   return start(run, kind, { name, url, peerUrl }, flags);
 }
 
@@ -186,7 +206,13 @@ async function start(
   };
   const args = [...kind.command, ...Object.entries(flags).flat(), ...bootstrap];
   const begin = async (): Promise<Node> => {
-    const running = await run.processes.start("server", kind.program, args, () => isReady(url));
+    const running = await run.processes.start(
+      "server",
+      kind.program,
+      args,
+      () => isReady(url),
+      kind.environment,
+    );
     return { ...running, url, peerUrl, restart: begin };
   };
   return begin();

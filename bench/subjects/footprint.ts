@@ -7,7 +7,7 @@ import { type Comparison, isBaseline, type Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
 import { startAgents } from "../servers/agents.ts";
-import { findBaseline, listCheckouts } from "../servers/checkout.ts";
+import { findBaseline, importApi, listCheckouts } from "../servers/checkout.ts";
 import {
   findNewestEtcd,
   listKinds,
@@ -76,8 +76,7 @@ async function measureToken(run: Run, kinds: readonly NodeKind[]): Promise<Compa
 function measureThrowAway(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
   return timeStarts(run, "from `startCluster()` to the first put", kinds, async (kind) => {
     const isEtcd = kind !== QUORATE_NODE && !isBaseline(kind.name);
-    const { program } = isEtcd ? QUORATE_NODE : kind;
-    const api = (await import(join(program, "../../dist/index.js"))) as typeof import("#index");
+    const api = await importApi(isEtcd ? QUORATE_NODE : kind);
     const cluster = await api.startCluster(isEtcd ? { etcd: kind.program } : {});
     await post(cluster.endpoints[0] ?? "", "/v3/kv/put", KEY);
     return [cluster];

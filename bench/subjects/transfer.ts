@@ -1,9 +1,7 @@
 /** Measures what one change costs a service with many tokens, when a secondary name server asks for it with IXFR. */
 import { Resolver } from "node:dns/promises";
-import { connect } from "node:net";
-import { buffer } from "node:stream/consumers";
-import dnsPacket from "dns-packet";
 import { getRepeatedly } from "../h2load.ts";
+import { requestTransfer } from "../load/zone-transfer.ts";
 import type { Report, Row } from "../report.ts";
 import { computeMedian } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
@@ -69,7 +67,7 @@ async function followCluster(quorate: Quorate): Promise<Transfer[]> {
     const { serial } = await resolver.resolveSoa(quorate.zone);
     const result = await apply();
     const startedAt = performance.now();
-    const bytes = await requestChanges(quorate, serial);
+    const { length: bytes } = await requestTransfer(quorate.dnsPort, quorate.zone, serial);
     transfers.push({ change, bytes, ms: performance.now() - startedAt });
     return result;
   };
@@ -80,14 +78,4 @@ async function followCluster(quorate: Quorate): Promise<Transfer[]> {
     await measure(`member ${n} of ${MEMBERS}`, () => register(url, `infra${n}`, `10.0.1.${n}`));
   await measure("deletion", async () => (await fetch(url, { method: "DELETE" })).text());
   return transfers;
-}
-
-/** Sends an IXFR query on a new connection, as a secondary does, and returns the size of the response. */
-async function requestChanges({ dnsPort, zone: name }: Quorate, serial: number): Promise<number> {
-  const query = dnsPacket.streamEncode({
-    type: "query",
-    questions: [{ name, type: "IXFR" }],
-    authorities: [{ type: "SOA", name, data: { mname: name, rname: name, serial } }],
-  });
-  return (await buffer(connect(dnsPort, "127.0.0.1").end(query))).length;
 }
