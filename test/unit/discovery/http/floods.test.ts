@@ -1,31 +1,20 @@
 /** Input that is cheap to send and expensive to parse. */
 
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import type { Socket } from "node:net";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
+import { trickle } from "#test/support/hostile/trickle.ts";
 import { createEchoMethods } from "#test/unit/etcd-api/server/support/echo.ts";
 import { grpcHeaders, headers } from "#test/unit/etcd-api/server/support/frames.ts";
 import { RawClient } from "#test/unit/etcd-api/server/support/raw-client.ts";
 import { openServer } from "./socket.ts";
 
 const chunked = (line: string): string => `${line} HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n`;
-const CHUNK = "1\r\na\r\n";
 const LAST_CHUNK = "0\r\n\r\n";
-
-/** Sends each chunk by itself, because Node joins the chunks of one read. */
-async function trickle({ socket }: { readonly socket: Socket }, count: number): Promise<void> {
-  socket.setNoDelay();
-  for (let sent = 0; sent < count && socket.writable; sent++) {
-    socket.write(CHUNK);
-    await nextTurn();
-  }
-}
 
 test("a body in thousands of chunks closes its connection", async () => {
   const wire = await (await openServer()).connect();
   wire.write(chunked("POST /new"));
-  await trickle(wire, 5000);
+  await trickle(wire.socket, 5000);
   wire.write(LAST_CHUNK);
   await expect(wire.waitFor(/[0-9a-f]{32}/)).rejects.toThrow("closed");
 });
@@ -33,10 +22,10 @@ test("a body in thousands of chunks closes its connection", async () => {
 test("the chunk limit accepts a few hundred chunks, and still applies after the response is sent", async () => {
   const wire = await (await openServer()).connect();
   wire.write(chunked("POST /new"));
-  await trickle(wire, 500);
+  await trickle(wire.socket, 500);
   wire.write(LAST_CHUNK + chunked("GET /health"));
   await wire.waitFor(/[0-9a-f]{32}.*OK$/s);
-  await trickle(wire, 5000);
+  await trickle(wire.socket, 5000);
   wire.write(LAST_CHUNK + chunked("GET /nothing"));
   await expect(wire.waitFor(/404 Not Found/)).rejects.toThrow("closed");
 });

@@ -9,6 +9,7 @@ import { Watch, WatchRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { trickle } from "#test/support/hostile/trickle.ts";
 import { message } from "#test/unit/etcd-api/server/support/frames.ts";
 import { openServer, type Wire } from "./socket.ts";
 
@@ -97,9 +98,10 @@ test.for([
 ])("the unread chunks of %s are charged until its response ends", async ([, next]) => {
   const { connect: openWire, budget, path, put } = await serve(5_000_000);
   const wire = await openWire();
-  const body = `${"1\r\na\r\n".repeat(1000)}0\r\n\r\n`;
-  wire.write(`GET ${path}?wait=true HTTP/1.1\r\nHost: q\r\n${next}Transfer-Encoding: chunked\r\n\r\n${body}`);
+  wire.write(`GET ${path}?wait=true HTTP/1.1\r\nHost: q\r\n${next}Transfer-Encoding: chunked\r\n\r\n`);
   await wire.waitFor(/200 OK/);
+  await trickle(wire.socket, 1000);
+  wire.write("0\r\n\r\n");
   await expect.poll(() => budget.bytes).toBeGreaterThan(400_000);
   await put(`${path}/abc`, "m1=http://10.0.0.1:2380");
   await expect.poll(() => budget.bytes).toBeLessThan(100_000);

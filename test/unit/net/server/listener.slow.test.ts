@@ -13,6 +13,7 @@ import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { openServerTls, type ServerTlsOptions } from "#net/pki/server-tls.ts";
 import { type ListenerOptions } from "#net/server/listener.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
+import { trickle } from "#test/support/hostile/trickle.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { serve } from "#test/unit/etcd-api/server/support/serving.ts";
@@ -470,14 +471,15 @@ test("a chunked body may have many short chunks, but not a flood of one-byte chu
   const listener = await openListener({
     onRequest: (incoming, outgoing) => incoming.resume().on("end", () => outgoing.end("read")),
   });
-  const post = (chunk: string): Promise<string> => {
+  const post = async (chunk: string, count: number): Promise<string> => {
     const { socket, until } = wire(listener);
-    const chunks = `${chunk.length.toString(16)}\r\n${chunk}\r\n`.repeat(50_000);
-    socket.write(`POST / HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n${chunks}0\r\n\r\n`);
+    socket.write("POST / HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n");
+    await trickle(socket, count, chunk);
+    socket.write("0\r\n\r\n");
     return until(/read$/);
   };
-  expect(await post('{"create_request":{"key":"YQ=="}}')).toContain("200 OK");
-  await expect(post("x")).rejects.toThrow("closed");
+  expect(await post('{"create_request":{"key":"YQ=="}}', 5000)).toContain("200 OK");
+  await expect(post("x", 50_000)).rejects.toThrow("closed");
 });
 
 test("a connection that was reset before it was accepted counts against no limit", async () => {
