@@ -2,6 +2,7 @@
  * Reads the buckets of a bbolt file that is not being written. Files may come from other members, so every offset and
  * length is validated, and an error names the damaged page. Pure.
  */
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import {
@@ -9,6 +10,7 @@ import {
   BUCKET_ELEMENT,
   BUCKET_HEAD_BYTES,
   ELEMENT_BYTES,
+  isKeyBefore,
   META_BYTES,
   PAGE_HEAD_BYTES,
   PageFlag,
@@ -72,7 +74,7 @@ export class BboltDatabase {
 
   /** Returns the names of the buckets, in byte order. @throws RefusedError bbolt_damaged */
   listBuckets(): string[] {
-    return [...this.#walk(this.#readPage(this.#meta.root))].map(({ key }) => utf8Decode(key));
+    return [...this.#walk(this.#readPage(this.#meta.root))].flat().map(({ key }) => utf8Decode(key));
   }
 
   /**
@@ -82,11 +84,12 @@ export class BboltDatabase {
   *items(bucket: string): Generator<BboltItem> {
     const root = this.#findBucketRoot(bucket);
     if (root === undefined) return;
-    for (const { flags, key, value } of this.#walk(root)) {
-      if (flags !== 0)
-        throw this.#damageError(root.id, "it has a nested bucket, so this is not an etcd database");
-      yield { key, value };
-    }
+    for (const elements of this.#walk(root))
+      for (const { flags, key, value } of elements) {
+        if (flags !== 0)
+          throw this.#damageError(root.id, "it has a nested bucket, so this is not an etcd database");
+        yield { key, value };
+      }
   }
 
   /**
@@ -96,6 +99,12 @@ export class BboltDatabase {
   get(bucket: string, key: Uint8Array): Uint8Array | undefined {
     const root = this.#findBucketRoot(bucket);
     return root === undefined ? undefined : this.#find(root, key)?.value;
+  }
+
+  /** Returns a bucket's greatest key, if it has any, without reading the others. @throws RefusedError bbolt_damaged */
+  findLastKey(bucket: string): Uint8Array | undefined {
+    const root = this.#findBucketRoot(bucket);
+    return root && this.#findLeaf(root, () => true).at(-1)?.key;
   }
 
   #findBucketRoot(name: string): Page | undefined {
@@ -113,77 +122,91 @@ export class BboltDatabase {
   }
 
   #find(root: Page, key: Uint8Array): Element | undefined {
+    const leaf = this.#findLeaf(root, (element) => !isKeyBefore(key, element.key));
+    return leaf.find((element) => Buffer.compare(element.key, key) === 0);
+  }
+
+  /** Returns the elements of the leaf that is reached by taking the last child of each branch that `mayEnter`. */
+  #findLeaf(root: Page, mayEnter: (child: Element) => boolean): readonly Element[] {
     let page = root;
     for (let depth = 0; depth < DEPTH_MAX; depth += 1) {
-      const elements = [...this.#readElements(page)];
-      if (page.head.flag === PageFlag.leaf)
-        return elements.find((element) => Buffer.compare(element.key, key) === 0);
-      const below = elements.findLast((element) => Buffer.compare(element.key, key) <= 0);
-      if (below === undefined) return undefined;
+      const elements = this.#readElements(page);
+      if (page.head.flag === PageFlag.leaf) return elements;
+      const below = elements.findLast(mayEnter);
+      if (below === undefined) return [];
       page = this.#readPage(below.child);
     }
     throw this.#damageError(page.id, "the tree is too deep");
   }
 
   /**
-   * Yields the elements of all leaves. Keys must increase strictly, so the walk ends even if pages form a cycle. Neither
+   * Yields the elements of each leaf. Keys must increase strictly, so the walk ends even if pages form a cycle. Neither
    * pages nor elements may add up to more than the file, because a small file whose parts overlap could otherwise yield
    * terabytes.
    */
-  *#walk(root: Page): Generator<Element> {
+  *#walk(root: Page): Generator<readonly Element[]> {
     let last: Uint8Array | undefined;
     let pageBytes = 0;
     let elementBytes = 0;
-    const path = [{ page: root, elements: this.#readElements(root) }];
+    const check = ({ id }: Page, { key, value }: Element): void => {
+      elementBytes += key.length + value.length;
+      if (Math.max(pageBytes, elementBytes) > this.size) throw this.#damageError(id, "its contents overlap");
+      if (last !== undefined && !isKeyBefore(last, key))
+        throw this.#damageError(id, "its keys are not in order");
+    };
+    const path = [{ page: root, elements: this.#readElements(root), next: 0 }];
     for (let at = path.at(-1); at !== undefined; at = path.at(-1)) {
       const { page, elements } = at;
-      const step = elements.next();
-      if (step.done === true) {
+      if (page.head.flag === PageFlag.leaf) {
+        for (const element of elements) {
+          check(page, element);
+          last = element.key;
+        }
+        yield elements;
+        at.next = elements.length;
+      }
+      const element = elements[at.next];
+      at.next += 1;
+      if (element === undefined) {
         path.pop();
         continue;
       }
-      const element = step.value;
-      elementBytes += element.key.length + element.value.length;
-      if (Math.max(pageBytes, elementBytes) > this.size)
-        throw this.#damageError(page.id, "its contents overlap");
-      if (last !== undefined && Buffer.compare(element.key, last) <= 0)
-        throw this.#damageError(page.id, "its keys are not in order");
-      if (page.head.flag === PageFlag.leaf) {
-        last = element.key;
-        yield element;
-        continue;
-      }
+      check(page, element);
       const below = this.#readPage(element.child);
       pageBytes += below.bytes.length;
       if (path.length > DEPTH_MAX) throw this.#damageError(below.id, "the tree is too deep");
       if (below.head.count === 0) throw this.#damageError(below.id, "it is empty");
-      path.push({ page: below, elements: this.#readElements(below) });
+      path.push({ page: below, elements: this.#readElements(below), next: 0 });
     }
   }
 
-  *#readElements({ id, head, bytes }: Page): Generator<Element> {
+  #readElements({ id, head, bytes }: Page): Element[] {
     if (head.flag !== PageFlag.leaf && head.flag !== PageFlag.branch)
       throw this.#damageError(id, `expected a leaf or branch, found type ${head.flag}`);
     const view = toDataView(bytes);
+    const { buffer, byteOffset } = bytes;
     const slice = (from: number, length: number): Uint8Array => {
       if (from + length > bytes.length)
         throw this.#damageError(id, "an element extends past the end of the page");
-      return bytes.subarray(from, from + length);
+      // This takes half as long as `subarray`.
+      return new Uint8Array(buffer, byteOffset + from, length);
     };
     slice(PAGE_HEAD_BYTES, head.count * ELEMENT_BYTES);
+    const elements: Element[] = [];
     for (let i = 0; i < head.count; i += 1) {
       const at = PAGE_HEAD_BYTES + i * ELEMENT_BYTES;
       if (head.flag === PageFlag.branch) {
         const key = slice(at + view.getUint32(at, true), view.getUint32(at + 4, true));
         const child = Number(view.getBigUint64(at + 8, true));
-        yield { flags: 0, key, value: bytes.subarray(0, 0), child };
+        elements.push({ flags: 0, key, value: EMPTY_BYTES, child });
       } else {
         const keyAt = at + view.getUint32(at + 4, true);
         const keyBytes = view.getUint32(at + 8, true);
         const value = slice(keyAt + keyBytes, view.getUint32(at + 12, true));
-        yield { flags: view.getUint32(at, true), key: slice(keyAt, keyBytes), value, child: 0 };
+        elements.push({ flags: view.getUint32(at, true), key: slice(keyAt, keyBytes), value, child: 0 });
       }
     }
+    return elements;
   }
 
   #readPage(id: number): Page {

@@ -94,6 +94,13 @@ export function readPageHead(page: Uint8Array): PageHead {
   };
 }
 
+/** Whether `a` comes before `b` in byte order. For short keys, `Buffer.compare` takes longer to call than this to run. */
+export function isKeyBefore(a: Uint8Array, b: Uint8Array): boolean {
+  const length = Math.min(a.length, b.length);
+  for (let at = 0; at < length; at += 1) if (a[at] !== b[at]) return (a[at] ?? 0) < (b[at] ?? 0);
+  return a.length < b.length;
+}
+
 export function toDataView(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -4,7 +4,7 @@
  */
 
 import { assert } from "#lib/assert.ts";
-import { ELEMENT_BYTES, KEY_BYTES_MAX, PAGE_HEAD_BYTES, VALUE_BYTES_MAX } from "./format.ts";
+import { ELEMENT_BYTES, isKeyBefore, KEY_BYTES_MAX, PAGE_HEAD_BYTES, VALUE_BYTES_MAX } from "./format.ts";
 
 export const PAGE_SIZE = 4096;
 
@@ -95,7 +95,7 @@ function checkElement(key: Uint8Array, valueBytes: number, last: Uint8Array | un
     () => `a value may have at most ${VALUE_BYTES_MAX} bytes: ${valueBytes}`,
   );
   assert(
-    last === undefined || Buffer.compare(last, key) < 0,
+    last === undefined || isKeyBefore(last, key),
     () => `keys must be unique and in byte order: ${key.join(" ")}`,
   );
 }

@@ -32,7 +32,10 @@ export interface BboltItem {
 
 export interface BboltBucket {
   readonly name: string;
-  /** Yields unique keys in byte order. It may be called twice and must yield the same items each time. */
+  /**
+   * Yields unique keys in byte order. It may be called twice and must yield the same items each time. A value need only
+   * be valid until the next item is requested.
+   */
   items(): Iterable<BboltItem>;
   /** An optional, faster source for the first pass. */
   sizes?(): Iterable<ElementSize>;
@@ -41,7 +44,7 @@ export interface BboltBucket {
 export interface BboltFile {
   /** The file size in bytes. */
   readonly size: number;
-  /** Yields the file in chunks of whole pages. */
+  /** Yields the file in chunks of whole pages. Each has a buffer of its own. */
   readonly chunks: () => Generator<Uint8Array>;
 }
 

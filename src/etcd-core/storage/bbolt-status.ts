@@ -1,5 +1,5 @@
 /** The `snapshot status` summary of a bbolt file. Pure. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
-import { crc32c } from "@node-rs/crc32";
+import { Crc } from "#lib/bytes/crc.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { BboltDatabase } from "../bbolt/database.ts";
 import { readLatestRevision } from "./restored-database.ts";
@@ -20,14 +20,15 @@ export interface BboltStatus {
  * @throws RefusedError bbolt_damaged
  */
 export function computeBboltStatus(database: BboltDatabase): BboltStatus {
-  let hash = 0;
+  const crc = new Crc();
   let totalKey = 0;
   for (const name of database.listBuckets()) {
-    hash = crc32c(utf8Encode(name), hash);
+    crc.add(utf8Encode(name));
     for (const { key, value } of database.items(name)) {
-      hash = crc32c(value, crc32c(key, hash));
+      crc.add(key);
+      crc.add(value);
       totalKey += 1;
     }
   }
-  return { hash, revision: readLatestRevision(database), totalKey, totalSize: database.size };
+  return { hash: crc.value(), revision: readLatestRevision(database), totalKey, totalSize: database.size };
 }

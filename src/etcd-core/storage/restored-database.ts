@@ -61,7 +61,8 @@ export function buildRestoredBuckets(from: BboltDatabase, options: RestoreOption
   return [...names].map((name) => {
     const items = replaced[name]?.toSorted((a, b) => Buffer.compare(a.key, b.key));
     if (items !== undefined) return { name, items: () => items };
-    if (name === "key") return { name, items: () => readRevisionsWithBump(from, options) };
+    if (name === "key" && (options.bumpTo ?? options.omitsRevision) !== undefined)
+      return { name, items: () => readRevisionsWithBump(from, options) };
     return { name, items: () => from.items(name) };
   });
 }
@@ -101,7 +102,6 @@ function* readRevisionsWithBump(
 
 /** Returns the newest revision, or 0 if the database has none. @throws RefusedError bbolt_damaged, revision_key */
 export function readLatestRevision(database: BboltDatabase): number {
-  let latest: Uint8Array | undefined;
-  for (const { key } of database.items("key")) latest = key;
+  const latest = database.findLastKey("key");
   return latest === undefined ? 0 : decodeRevisionKey(latest).main;
 }

@@ -8,6 +8,8 @@ import { RefusedError } from "#lib/errors.ts";
 
 export const HASH_BYTES = 32;
 const SECTOR_BYTES = 512;
+/** Each read is a round trip to a thread. */
+const READ_BYTES = 512 * 1024;
 
 /**
  * Checks the SHA-256 at the end of a snapshot file.
@@ -26,7 +28,8 @@ export async function checkSnapshotHash(path: string): Promise<void> {
   const hash = createHash("sha256");
   const expected: Uint8Array[] = [];
   const end = size - HASH_BYTES;
-  for await (const chunk of createReadStream(path, { end: end - 1 })) hash.update(chunk as Uint8Array);
+  for await (const chunk of createReadStream(path, { end: end - 1, highWaterMark: READ_BYTES }))
+    hash.update(chunk as Uint8Array);
   for await (const chunk of createReadStream(path, { start: end })) expected.push(chunk as Uint8Array);
   const given = Buffer.concat(expected).toString("hex");
   const actual = hash.digest("hex");

@@ -149,7 +149,7 @@ async function writeAll(
  * Joins small chunks into larger ones. Each result is only valid until the next one is requested, and the source may
  * reuse its own chunks in the same way.
  */
-async function* joinChunks(
+export async function* joinChunks(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
   const joined = Buffer.allocUnsafeSlow(WRITE_BYTES);

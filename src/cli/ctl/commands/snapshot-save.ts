@@ -6,7 +6,7 @@ import { toNumber } from "#etcd-api/proto/codec.ts";
 import { Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { getErrorMessage } from "#lib/errors.ts";
-import { replaceFile } from "#lib/files/write-file.ts";
+import { joinChunks, replaceFile } from "#lib/files/write-file.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
 import { command } from "../command.ts";
@@ -83,12 +83,18 @@ async function receive(client: GrpcClient, options: GrpcCallOptions, file: FileH
     stream.end();
     let size = 0;
     let storageVersion = "";
-    for await (const { blob, remainingBytes, version } of stream) {
-      storageVersion = version;
+    let total = 0;
+    async function* readBlobs(): AsyncGenerator<Uint8Array> {
+      for await (const { blob, remainingBytes, version } of stream) {
+        storageVersion = version;
+        size += blob.length;
+        total = size + toNumber(remainingBytes);
+        yield blob;
+      }
+    }
+    for await (const chunk of joinChunks(readBlobs())) {
       // Use `writeFile`, because `write` may stop halfway on a nearly full disk.
-      await file.writeFile(blob);
-      size += blob.length;
-      const total = size + toNumber(remainingBytes);
+      await file.writeFile(chunk);
       line.show(`snapshot ${formatProgressBar(size, total)} of ${formatHumanBytes(total)}`);
     }
     if (size % SECTOR !== HASH_BYTES)

@@ -40,6 +40,8 @@ describe("a bbolt file round-trips", () => {
         expect(reader.get("b", key)).toEqual(new Uint8Array(value));
       expect(reader.get("b", Uint8Array.of(0xff, 0xff))).toBeUndefined();
       expect(reader.get("b", Uint8Array.of(0))).toBeUndefined();
+      expect(reader.findLastKey("b")).toEqual([...reader.items("b")].at(-1)?.key);
+      expect(reader.findLastKey("missing")).toBeUndefined();
     });
   });
 
