@@ -64,6 +64,10 @@ export class MemoryBackend implements Backend {
     return found?.main === main && found.sub === sub ? found.value : undefined;
   }
 
+  getRevisions(wanted: readonly RevisionId[]): readonly (Uint8Array | undefined)[] {
+    return wanted.map(({ main, sub }) => this.getRevision(main, sub));
+  }
+
   deleteRevisions(revisions: Iterable<RevisionId>): void {
     const gone = new Set<StoredRevision>();
     for (const { main, sub } of revisions) {

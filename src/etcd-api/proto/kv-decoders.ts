@@ -1,11 +1,12 @@
 /**
- * Decodes ranges, puts and transactions like `decodeMessage`, but several times as fast. The library alone would cost
- * more speed than we allow (docs/internals/libraries.md). Pure. The field numbers are those of rpc.proto and
- * raft_internal.proto. Every function throws RefusedError `malformed_message` for invalid input.
+ * Decodes values, ranges, puts and transactions like `decodeMessage`, but several times as fast. The library alone
+ * would cost more speed than we allow (docs/internals/libraries.md). Pure. The field numbers are those of the .proto
+ * files. Every function throws RefusedError `malformed_message` for invalid input.
  */
 import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import { DEPTH_MAX } from "./codec.ts";
+import type { KeyValue } from "./gen/kv_pb.ts";
 import type { InternalRaftRequest, RequestHeader } from "./gen/raft_internal_pb.ts";
 import type {
   Compare,
@@ -16,6 +17,57 @@ import type {
   TxnRequest,
 } from "./gen/rpc_pb.ts";
 import { Reader } from "./wire.ts";
+
+export function decodeKeyValue(bytes: Uint8Array): KeyValue {
+  const reader = new Reader(bytes, "KeyValue");
+  const kv: KeyValue = {
+    $typeName: "mvccpb.KeyValue",
+    key: EMPTY_BYTES,
+    createRevision: 0n,
+    modRevision: 0n,
+    version: 0n,
+    value: EMPTY_BYTES,
+    lease: 0n,
+  };
+  while (reader.next()) {
+    const { field } = reader;
+    if (field === 1) kv.key = reader.bytes();
+    else if (field === 2) kv.createRevision = reader.int64();
+    else if (field === 3) kv.modRevision = reader.int64();
+    else if (field === 4) kv.version = reader.int64();
+    else if (field === 5) kv.value = reader.bytes();
+    else if (field === 6) kv.lease = reader.int64();
+    else reader.skip();
+  }
+  return kv;
+}
+
+/** The fields of a KeyValue except its value, in the form that an index keeps them. */
+export interface KeyFields {
+  /** A latin1 string. */
+  readonly key: string;
+  readonly created: number;
+  /** The mod revision. */
+  readonly main: number;
+  readonly version: number;
+  readonly lease: bigint;
+}
+
+/** Like `decodeKeyValue`, for scans of all revisions, which would spend most of their time on views and bigints. */
+export function decodeKeyFields(bytes: Uint8Array): KeyFields {
+  const reader = new Reader(bytes, "KeyValue");
+  const fields = { key: "", created: 0, main: 0, version: 0, lease: 0n };
+  while (reader.next()) {
+    const { field } = reader;
+    if (field === 1) fields.key = reader.latin1();
+    else if (field === 2) fields.created = reader.uint();
+    else if (field === 3) fields.main = reader.uint();
+    else if (field === 4) fields.version = reader.uint();
+    else if (field === 6) fields.lease = reader.int64();
+    else reader.skip();
+  }
+  return fields;
+}
 
 export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
   return readRange(new Reader(bytes, "RangeRequest"));

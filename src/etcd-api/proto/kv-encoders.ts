@@ -1,11 +1,11 @@
 /**
- * Encodes ranges, puts and transactions like `encodeMessage`, but into shared buffers. The library allocates up to three
+ * Encodes the most frequent messages like `encodeMessage`, but into shared buffers. The library allocates up to three
  * buffers for each message, which costs more speed than we allow (docs/internals/libraries.md). Pure. The field numbers
  * are those of the .proto files.
  */
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { encodeMessage } from "./codec.ts";
-import type { KeyValue } from "./gen/kv_pb.ts";
+import type { Event_EventType, KeyValue } from "./gen/kv_pb.ts";
 import { type InternalRaftRequest, InternalRaftRequestSchema } from "./gen/raft_internal_pb.ts";
 import {
   DeleteRangeResultSchema,
@@ -23,6 +23,7 @@ import {
   type ResponseHeader,
   type TxnRequest,
 } from "./gen/rpc_pb.ts";
+import type { KeyFields } from "./kv-decoders.ts";
 import { Slab } from "./slab.ts";
 import { Writer } from "./wire.ts";
 
@@ -38,6 +39,44 @@ export function encodeKeyValue(kv: Omit<KeyValue, "$typeName">): Uint8Array {
   writeBytes(5, kv.value);
   writeNumber(6, kv.lease);
   return SLABS.values.copy(writer.view());
+}
+
+/** Encodes a KeyValue that has no value, for a response. */
+export function encodeKeyFields({ key, created, main, version, lease }: KeyFields): Uint8Array {
+  if (key !== "") writer.latin1(1, key);
+  if (created !== 0) writer.uint(2, created);
+  if (main !== 0) writer.uint(3, main);
+  if (version !== 0) writer.uint(4, version);
+  writeNumber(6, lease);
+  return SLABS.responses.copy(writer.view());
+}
+
+/** Encodes an event as a field of a WatchResponse. @param kv Already encoded, like `prevKv`. */
+export function encodeEventField(
+  type: Event_EventType,
+  kv: Uint8Array,
+  prevKv: Uint8Array | undefined,
+): Uint8Array {
+  const start = writer.begin(11);
+  writeEnum(1, type);
+  writer.bytes(2, kv);
+  if (prevKv !== undefined) writer.bytes(3, prevKv);
+  writer.end(start);
+  return SLABS.responses.copy(writer.view());
+}
+
+/** Encodes a part of a range's response that has only values. */
+export function encodeRangeValues(kvs: readonly Uint8Array[]): Uint8Array {
+  writeRangeValues(kvs);
+  return SLABS.responses.copy(writer.view());
+}
+
+/** Encodes a SnapshotResponse. The library would copy the blob three times. */
+export function encodeSnapshotPart(remainingBytes: number, blob: Uint8Array, version: string): Uint8Array {
+  if (remainingBytes !== 0) writer.uint(2, remainingBytes);
+  writeBytes(3, blob);
+  writeBytes(4, encodeRawText(version));
+  return writer.finish();
 }
 
 /** Encodes any log entry that has a header and one request. */
@@ -134,9 +173,13 @@ function writeOp(field: number, { request }: RequestOp): void {
 
 function writeRangeResult({ kvs, more, count }: RangeResult, header: ResponseHeader | undefined): void {
   writeHeader(header);
-  for (const kv of kvs) writer.bytes(2, kv);
+  writeRangeValues(kvs);
   if (more) writer.bool(3, true);
   writeNumber(4, count);
+}
+
+function writeRangeValues(kvs: readonly Uint8Array[]): void {
+  for (const kv of kvs) writer.bytes(2, kv);
 }
 
 function writePutResult({ prevKv }: PutResult, header: ResponseHeader | undefined): void {

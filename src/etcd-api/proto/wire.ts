@@ -6,6 +6,7 @@
  * from two 32-bit halves. Source: protobuf.dev/programming-guides/encoding.
  */
 
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { RefusedError } from "#lib/errors.ts";
 
 const WIRE_VARINT = 0;
@@ -109,6 +110,12 @@ export class Reader {
   bytes(): Uint8Array {
     const length = this.#readLength();
     return this.#bytes.subarray(this.#at - length, this.#at);
+  }
+
+  /** Reads bytes as a string with one character for each. */
+  latin1(): string {
+    const length = this.#readLength();
+    return decodeLatin1(this.#bytes, this.#at - length, this.#at);
   }
 
   /** Returns a reader for the nested message in the current field. */
@@ -267,6 +274,17 @@ export class Writer {
   bytes(field: number, value: Uint8Array): void {
     this.head(field, value.length);
     this.raw(value);
+  }
+
+  /** Writes a string as one byte for each character. */
+  latin1(field: number, text: string): void {
+    const { length } = text;
+    this.head(field, length);
+    this.#reserve(length);
+    const bytes = this.#bytes;
+    const start = this.#at;
+    for (let at = 0; at < length; at += 1) bytes[start + at] = text.charCodeAt(at);
+    this.#at += length;
   }
 
   /** Writes the tag and length of a field. The caller must write `length` bytes next. */

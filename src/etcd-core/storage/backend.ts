@@ -33,6 +33,11 @@ export interface RevisionId {
   readonly sub: number;
 }
 
+export interface SizedRevision extends RevisionId {
+  /** The exact length of its value. */
+  readonly bytes: number;
+}
+
 export interface StoredRevision extends RevisionId {
   readonly isTombstone: boolean;
   /** An encoded mvccpb.KeyValue. A tombstone has only its key. */
@@ -53,9 +58,11 @@ export interface Backend {
   putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void;
   /** The caller must not modify the result. */
   getRevision(main: number, sub: number): Uint8Array | undefined;
+  /** Like `getRevision` for each, but faster and without caching. None may have been deleted. Values may share a buffer. */
+  getRevisions(wanted: readonly SizedRevision[]): readonly (Uint8Array | undefined)[];
   deleteRevisions(revisions: Iterable<RevisionId>): void;
   /**
-   * Iterates in order and reads lazily, so concurrent changes may or may not be visible. Values are views into 1 MiB
+   * Iterates in order and reads lazily, so concurrent changes may or may not be visible. Values are views into shared
    * buffers: copy a value to keep it for long.
    */
   revisions(fromMain: number, lifetime?: ValueLifetime): Iterable<StoredRevision>;

@@ -23,7 +23,7 @@ function buildKeyBucket(contents: BackendContents): BboltBucket {
         yield { key: encodeRevisionKey(main, sub, isTombstone), valueBytes };
     },
     *items() {
-      for (const { main, sub, isTombstone, value } of contents.revisions())
+      for (const { main, sub, isTombstone, value } of contents.revisions(0, "borrowed"))
         yield { key: encodeRevisionKey(main, sub, isTombstone), value };
     },
   };

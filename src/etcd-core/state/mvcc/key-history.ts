@@ -67,6 +67,8 @@ export class KeyHistory {
   created: number;
   /** The number of puts since the key was created, or 0 if it is deleted. */
   version: number;
+  /** The lease in the newest revision, or 0n. Unlike the lessor, this also knows a lease that no longer exists. */
+  lease = 0n;
   chunk = NO_CHUNK;
   /** Triples of main, packedSub and bytes for the earlier revisions, oldest first. */
   #older: number[] | undefined;
@@ -120,6 +122,7 @@ export class KeyHistory {
     this.bytes = bytes;
     this.created = created;
     this.version = version;
+    this.lease = 0n;
   }
 
   /** Returns the position of the key's value at `revision`, for `mainAt` and `subAt`, or -1 if it had no value. */
@@ -127,7 +130,16 @@ export class KeyHistory {
     let at = this.#findNewestPosition(revision);
     if (changes !== ALL_CHANGES)
       while (at !== -1 && this.mainAt(at) === revision && this.subAt(at) >= changes) at -= 1;
-    return at === -1 || (this.#packedSubAt(at) & 1) === 1 ? -1 : at;
+    return at === -1 || this.isTombstoneAt(at) ? -1 : at;
+  }
+
+  /** Returns the position of the oldest put or tombstone at or after `revision`, or else `olderCount + 1`. */
+  findPositionSince(revision: number): number {
+    return this.#findNewestPosition(revision - 1) + 1;
+  }
+
+  isTombstoneAt(position: number): boolean {
+    return (this.#packedSubAt(position) & 1) === 1;
   }
 
   mainAt(position: number): number {
@@ -151,7 +163,7 @@ export class KeyHistory {
   compact(revision: number, dropped: { push(list: DroppedRevisions): void }): boolean {
     const newest = this.#findNewestPosition(revision);
     if (newest === -1) return false;
-    const isOldTombstone = (this.#packedSubAt(newest) & 1) === 1 && this.mainAt(newest) < revision;
+    const isOldTombstone = this.isTombstoneAt(newest) && this.mainAt(newest) < revision;
     const first = isOldTombstone ? newest + 1 : newest;
     if (first === 0) return false;
     const list = this.#older ?? [];

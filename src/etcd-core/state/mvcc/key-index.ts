@@ -37,9 +37,11 @@ export class KeyIndex {
   }
 
   /** Records the first put of a key without a history. */
-  add(key: string, main: number, sub: number, bytes = 0): void {
+  add(key: string, main: number, sub: number, bytes = 0): KeyHistory {
+    const history = new KeyHistory(key, main, sub * 2, main, 1, bytes);
     this.#seek(key);
-    this.#insert(new KeyHistory(key, main, sub * 2, main, 1, bytes));
+    this.#insert(history);
+    return history;
   }
 
   put(history: KeyHistory, main: number, sub: number, bytes = 0): void {
@@ -64,16 +66,18 @@ export class KeyIndex {
     created: number,
     version: number,
     bytes: number,
-  ): void {
+  ): KeyHistory {
     const packedSub = sub * 2 + (isTombstone ? 1 : 0);
     const found = this.get(key);
     if (found === undefined) {
-      this.#insert(new KeyHistory(key, main, packedSub, created, version, bytes));
-      return;
+      const history = new KeyHistory(key, main, packedSub, created, version, bytes);
+      this.#insert(history);
+      return history;
     }
     if (found.isLive === isTombstone) this.#adjustLiveCount(found, isTombstone ? -1 : 1, main);
     found.add(main, packedSub, created, version, bytes);
     found.chunk.isCompactable = true;
+    return found;
   }
 
   /**

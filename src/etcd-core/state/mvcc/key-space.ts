@@ -5,8 +5,6 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { decodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
-import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import {
   type DeleteRangeResult,
   type PutResult,
@@ -23,11 +21,13 @@ import {
   type TxnRequest,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
 import type { KeyRange } from "#etcd-api/proto/key-range.ts";
+import { decodeKeyFields } from "#etcd-api/proto/kv-decoders.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { Backend } from "#etcd-core/storage/backend.ts";
-import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
+import { readChangesIn, scanChanges } from "./changes.ts";
 import { Compaction, readFinished, readScheduled, SLICE_DELETES } from "./compaction.ts";
+import type { KeyHistory } from "./key-history.ts";
 import { type KeyChange, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
 import { type OpenRange, openRange } from "./range.ts";
 import type { RangeCursor } from "./range-cursor.ts";
@@ -214,17 +214,13 @@ export class KeySpace {
   }
 
   /** Lazily yields all changes from an uncompacted revision on, including those made during the iteration. */
-  *readChangesSince(revision: number): Generator<KeyChange, void, void> {
-    for (const { main, isTombstone, value } of this.#store.backend.revisions(revision)) {
-      const { key, createRevision, modRevision } = decodeMessage(KeyValueSchema, value);
-      yield {
-        key: decodeLatin1(key),
-        main,
-        isTombstone,
-        isCreate: !isTombstone && createRevision === modRevision,
-        stored: value,
-      };
-    }
+  readChangesSince(revision: number): Iterable<KeyChange> {
+    return scanChanges(this.#store, revision);
+  }
+
+  /** Like `readChangesSince`, but it may leave out changes outside the ranges. It charges `meter` for finding them. */
+  readChangesIn(ranges: readonly KeyRange[], revision: number, meter: StepMeter): Iterable<KeyChange> {
+    return readChangesIn(this.#store, ranges, revision, meter);
   }
 
   /** Returns the encoded KeyValue from just before `revision`, or undefined if it is absent or compacted. */
@@ -248,22 +244,14 @@ export class KeySpace {
 /** Fills a new store from its backend. Source: etcd `server/mvcc/kvstore.go` (restore). */
 function* restore(store: KeyStore): Generator<void, void, void> {
   const { backend, index, leases } = store;
-  const leaseByKey = new Map<string, bigint>();
+  const leased = new Set<KeyHistory>();
   let read = 0;
   for (const { main, sub, isTombstone, value } of backend.revisions(1, "borrowed")) {
-    const kv = decodeMessage(KeyValueSchema, value);
-    const key = decodeLatin1(kv.key);
-    index.restore(
-      key,
-      main,
-      sub,
-      isTombstone,
-      toNumber(kv.createRevision),
-      toNumber(kv.version),
-      value.length,
-    );
-    if (kv.lease !== 0n && !isTombstone) leaseByKey.set(key, kv.lease);
-    else if (leaseByKey.size > 0) leaseByKey.delete(key);
+    const { key, created, version, lease } = decodeKeyFields(value);
+    const history = index.restore(key, main, sub, isTombstone, created, version, value.length);
+    history.lease = lease;
+    if (lease !== 0n && !isTombstone) leased.add(history);
+    else if (leased.size > 0) leased.delete(history);
     store.revision = Math.max(store.revision, main);
     read += 1;
     if (read % SLICE_REVISIONS === 0) yield;
@@ -272,5 +260,5 @@ function* restore(store: KeyStore): Generator<void, void, void> {
   const scheduled = readScheduled(backend);
   store.revision = Math.max(store.revision, readFinished(backend), scheduled);
   store.compactRevision = Math.max(readFinished(backend), scheduled);
-  for (const [key, lease] of leaseByKey) if (leases.exists(lease)) leases.attach(lease, key);
+  for (const { key, lease } of leased) if (leases.exists(lease)) leases.attach(lease, key);
 }

@@ -3,13 +3,14 @@
  * being applied. Pure. Source: etcd `server/mvcc/kvstore.go`, `kvstore_txn.go`.
  */
 
-import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
-import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import type { KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
 import type { KeyRange } from "#etcd-api/proto/key-range.ts";
+import { decodeKeyValue } from "#etcd-api/proto/kv-decoders.ts";
 import { encodeKeyValue } from "#etcd-api/proto/kv-encoders.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
-import type { Backend } from "#etcd-core/storage/backend.ts";
+import type { Backend, SizedRevision } from "#etcd-core/storage/backend.ts";
 import { must } from "#lib/assert.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
@@ -23,6 +24,8 @@ const FIRST_REVISION = 1;
  * this many keys.
  */
 const KEYS_PER_COUNTED_BYTE = 32;
+/** What a `StepMeter` is charged for reading a value from the backend, on top of the value's size. */
+export const READ_BYTES = 2048;
 
 /** One change of one key, as input for watches. */
 export interface KeyChange {
@@ -158,9 +161,15 @@ export class KeyStore {
     );
   }
 
+  /** Like `readStored` for each revision, for values that are unlikely to be read again soon. */
+  readAllStored(wanted: readonly SizedRevision[]): Uint8Array[] {
+    const values = this.backend.getRevisions(wanted);
+    return wanted.map(({ main, sub }, at) => values[at] ?? this.readStored(main, sub));
+  }
+
   /** Reads the current KeyValue of a key, which must exist. */
   readCurrent(history: KeyHistory): KeyValue {
-    return decodeMessage(KeyValueSchema, this.readStored(history.main, history.sub));
+    return decodeKeyValue(this.readStored(history.main, history.sub));
   }
 
   /**
@@ -182,8 +191,9 @@ export class KeyStore {
       lease,
     });
     this.backend.putRevision(main, sub, false, stored);
-    if (before === undefined) this.index.add(key, main, sub, stored.length);
-    else this.index.put(before, main, sub, stored.length);
+    if (before !== undefined) this.index.put(before, main, sub, stored.length);
+    const history = before ?? this.index.add(key, main, sub, stored.length);
+    history.lease = lease;
     this.#changes += 1;
     if (lease !== 0n) this.leases.attach(lease, key);
     else if (wasLive) this.leases.detach(key);
@@ -195,7 +205,14 @@ export class KeyStore {
     const { key } = history;
     const main = this.revision + 1;
     const sub = this.#changes;
-    const stored = encodeMessage(KeyValueSchema, { key: encodeLatin1(key) });
+    const stored = encodeKeyValue({
+      key: encodeLatin1(key),
+      createRevision: 0n,
+      modRevision: 0n,
+      version: 0n,
+      value: EMPTY_BYTES,
+      lease: 0n,
+    });
     this.backend.putRevision(main, sub, true, stored);
     this.index.addTombstone(history, main, sub);
     this.#changes += 1;

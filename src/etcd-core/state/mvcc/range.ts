@@ -4,7 +4,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
 import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import { type RangeResult } from "#etcd-api/proto/gen/results_pb.ts";
 import {
@@ -13,17 +13,20 @@ import {
   RangeRequest_SortTarget,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
+import { decodeKeyFields, decodeKeyValue } from "#etcd-api/proto/kv-decoders.ts";
+import { encodeKeyFields } from "#etcd-api/proto/kv-encoders.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { getVarintSize } from "#etcd-api/proto/wire.ts";
-import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
+import type { SizedRevision } from "#etcd-core/storage/backend.ts";
 import { STEP_BYTES, type StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
-import type { KeyStore } from "./key-store.ts";
+import { type KeyStore, READ_BYTES } from "./key-store.ts";
 import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, WHOLE_RANGE_BYTES } from "./range-size.ts";
 import { createEmptyRange } from "./results.ts";
 
-/** What a `StepMeter` is charged for reading a value from the backend, on top of the value's size. */
-const READ_BYTES = 2048;
+/** Like `READ_BYTES`, for a value that is read together with others, and for a key that the index alone describes. */
+const BATCHED_READ_BYTES = 768;
+const ENCODE_BYTES = 128;
 
 /** The response to a range, which may be incomplete. */
 export interface OpenRange extends RangeResult {
@@ -112,6 +115,8 @@ function* readRange(
   const mains: number[] = [];
   const subs: number[] = [];
   const sizes: number[] = [];
+  /** Only filled if the index alone can answer. */
+  const histories: KeyHistory[] = [];
   let bytes = 0;
   let count = 0;
   const ranks: (number | Uint8Array)[] = [];
@@ -119,6 +124,7 @@ function* readRange(
   const isRanked = isSorted && sortTarget !== RangeRequest_SortTarget.KEY;
   const needsFields = needsCreated || (isRanked && sortTarget !== RangeRequest_SortTarget.MOD);
   const needsValue = isRanked && sortTarget === RangeRequest_SortTarget.VALUE;
+  const usesIndex = request.keysOnly && !needsValue;
   if (!request.countOnly)
     yield* store.walk(range, view, meter, (history, at) => {
       count += 1;
@@ -128,7 +134,8 @@ function* readRange(
       mains.push(main);
       subs.push(history.subAt(at));
       sizes.push(history.bytesAt(at));
-      bytes += request.keysOnly && !needsValue ? history.key.length + KEY_BYTES : history.bytesAt(at);
+      if (usesIndex) histories.push(history);
+      bytes += usesIndex ? history.key.length + KEY_BYTES : history.bytesAt(at);
       if (needsValue && bytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
       if (isRanked) ranks.push(kv === undefined ? main : getRank(kv, sortTarget));
       return count < wanted;
@@ -140,25 +147,53 @@ function* readRange(
   const length = found.more ? limit : mains.length;
   const getPosition = (slot: number): number =>
     order?.[slot] ?? (isDescending ? mains.length - 1 - slot : slot);
-  if (bytes > WHOLE_RANGE_BYTES) found.measure = measure();
+  const isLarge = bytes > WHOLE_RANGE_BYTES;
+  if (isLarge) found.measure = measure();
+  // The values of a large range would not stay in the cache anyway, so those of each step are read together.
+  const isBatched = isLarge && !request.keysOnly;
+  const batch: SizedRevision[] = [];
   for (let slot = 0; slot < length; slot += 1) {
     const at = getPosition(slot);
     // If a value would fill the step, yield before reading it, so that an unfinished range never holds a large value.
-    if (meter.shouldYield(READ_BYTES + (sizes[at] ?? 0))) yield;
-    found.kvs.push(toResponseKv(store.readStored(mains[at] ?? 0, subs[at] ?? 0), request));
+    if (meter.shouldYield(getCost(at))) {
+      readBatch();
+      yield;
+    }
+    if (isBatched) batch.push({ main: mains[at] ?? 0, sub: subs[at] ?? 0, bytes: sizes[at] ?? 0 });
+    else found.kvs.push(readKv(at));
+  }
+  readBatch();
+
+  function readBatch(): void {
+    if (batch.length > 0) found.kvs.push(...store.readAllStored(batch.splice(0)));
+  }
+
+  /** With `keysOnly`, returns the key's history if that has all fields, because the key has not changed since. */
+  function findUnchanged(at: number): KeyHistory | undefined {
+    const history = usesIndex ? histories[at] : undefined;
+    return history !== undefined && history.main === mains[at] && history.sub === subs[at]
+      ? history
+      : undefined;
+  }
+
+  function getCost(at: number): number {
+    const unchanged = findUnchanged(at);
+    if (unchanged !== undefined) return ENCODE_BYTES + unchanged.key.length;
+    return (isBatched ? BATCHED_READ_BYTES : READ_BYTES) + (sizes[at] ?? 0);
+  }
+
+  function readKv(at: number): Uint8Array {
+    const unchanged = findUnchanged(at);
+    if (unchanged !== undefined) return encodeKeyFields(unchanged);
+    return toResponseKv(store.readStored(mains[at] ?? 0, subs[at] ?? 0), request);
   }
 
   function* measure(): Steps<number> {
     let sum = 0;
     for (let slot = 0; slot < length; slot += 1) {
       const at = getPosition(slot);
-      let size = sizes[at] ?? 0;
-      if (meter.shouldYield(request.keysOnly ? READ_BYTES + size : 0)) yield;
-      if (request.keysOnly) {
-        const { value } = decodeMessage(KeyValueSchema, store.readStored(mains[at] ?? 0, subs[at] ?? 0));
-        if (value.length > 0) size -= getFieldSize(value.length);
-      }
-      sum += getFieldSize(size);
+      if (meter.shouldYield(request.keysOnly ? getCost(at) : 0)) yield;
+      sum += getFieldSize(request.keysOnly ? readKv(at).length : (sizes[at] ?? 0));
     }
     return sum;
   }
@@ -184,15 +219,12 @@ export function readFields(
     });
   const stored = store.readStored(history.mainAt(at), history.subAt(at));
   meter.add(READ_BYTES + stored.length);
-  return decodeMessage(KeyValueSchema, stored);
+  return decodeKeyValue(stored);
 }
 
 /** Returns a stored KeyValue as the request wants it. */
 export function toResponseKv(stored: Uint8Array, { keysOnly }: RangeRequest): Uint8Array {
-  if (!keysOnly) return stored;
-  const kv = decodeMessage(KeyValueSchema, stored);
-  kv.value = EMPTY_BYTES;
-  return encodeMessage(KeyValueSchema, kv);
+  return keysOnly ? encodeKeyFields(decodeKeyFields(stored)) : stored;
 }
 
 /** Whether the request has a minimum or maximum revision. */

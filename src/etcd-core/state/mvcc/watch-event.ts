@@ -1,8 +1,7 @@
 /** Watch events, encoded once for all watches. Pure. Source: etcd `api/etcdserverpb/rpc.proto`, `mvccpb/kv.proto`. */
 
-import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
-import { Event_EventType, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
-import { WatchResultSchema } from "#etcd-api/proto/gen/results_pb.ts";
+import { Event_EventType } from "#etcd-api/proto/gen/kv_pb.ts";
+import { encodeEventField, encodeKeyFields } from "#etcd-api/proto/kv-encoders.ts";
 import { must } from "#lib/assert.ts";
 import { concatBytes } from "#lib/bytes/bytes.ts";
 import type { KeyChange } from "./key-store.ts";
@@ -23,21 +22,13 @@ export interface WatchEvent {
  * @param previous The encoded previous KeyValue, if it exists and the watch wants it.
  */
 export function encodeWatchEvent(
-  { main, isTombstone, stored }: KeyChange,
+  { key, main, isTombstone, stored }: KeyChange,
   previous: Uint8Array | undefined,
 ): WatchEvent {
   // A stored tombstone has only the key, whereas its event also has the revision.
-  const kv = isTombstone
-    ? encodeMessage(KeyValueSchema, {
-        key: decodeMessage(KeyValueSchema, stored).key,
-        modRevision: BigInt(main),
-      })
-    : stored;
+  const kv = isTombstone ? encodeKeyFields({ key, created: 0, main, version: 0, lease: 0n }) : stored;
   const type = isTombstone ? Event_EventType.DELETE : Event_EventType.PUT;
-  return {
-    modRevision: main,
-    field: encodeMessage(WatchResultSchema, { events: [{ type, kv, prevKv: previous }] }),
-  };
+  return { modRevision: main, field: encodeEventField(type, kv, previous) };
 }
 
 /** The events of one WatchResponse, shared by all watches of a group. */

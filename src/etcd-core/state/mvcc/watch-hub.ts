@@ -309,7 +309,8 @@ export class WatchHub {
     let bytes = 0;
     let held = 0;
     let last = from - 1;
-    for (const change of keySpace.readChangesSince(from)) {
+    const ranges = all.map(({ kind }) => kind.range);
+    for (const change of keySpace.readChangesIn(ranges, from, meter)) {
       if (change.main !== last) {
         if (revisions === BATCH_REVISIONS || bytes >= BATCH_BYTES) return last;
         revisions += 1;

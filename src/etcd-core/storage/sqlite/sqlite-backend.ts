@@ -14,6 +14,7 @@ import type {
   BackendView,
   BucketEntry,
   RevisionId,
+  SizedRevision,
   StoredRevision,
 } from "../backend.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "../consistent-index.ts";
@@ -59,6 +60,8 @@ const VIEW_WAIT_MS_MAX = 10_000;
 const SLICE_PUTS = 1000;
 /** Each view has a thread, and blocks SQLite's checkpoints while it is open. */
 const VIEWS_MAX = 8;
+/** Reading a database of this size blocks the main thread no longer than starting a thread would. */
+const SMALL_FILE_BYTES = 256 * 1024;
 
 /** A change to a small bucket that may not be in the file yet. */
 interface Item {
@@ -185,6 +188,12 @@ export class SqliteBackend implements Backend {
     return value;
   }
 
+  getRevisions(wanted: readonly SizedRevision[]): readonly (Uint8Array | undefined)[] {
+    const recent = wanted.map(({ main, sub }) => this.#recent.get(main, sub));
+    const inFile = this.#file.getRevisions(wanted.filter((_, at) => recent[at] === undefined)).values();
+    return recent.map((value) => value ?? inFile.next().value);
+  }
+
   deleteRevisions(revisions: Iterable<RevisionId>): void {
     for (const { main, sub } of revisions) {
       const key = toMapKey(main, sub);
@@ -289,10 +298,13 @@ export class SqliteBackend implements Backend {
       });
     this.commit();
     const barrier = createBarrier();
-    const thread = isUpgraded() ? "main" : "own";
+    this.#releaseCommitted();
+    const isWriterIdle =
+      this.#unwritten === 0 && this.#defragmenting === undefined && this.#failure === undefined;
+    const isQuick = isWriterIdle && !isForPeer && this.sizeInUse <= SMALL_FILE_BYTES;
+    const thread = isQuick || isUpgraded() ? "main" : "own";
     if (thread === "main") {
       // Only this thread sends writes, so the writer need not pause once it has committed them all.
-      this.#releaseCommitted();
       this.#waitForDisk(0, performance.now() + VIEW_WAIT_MS_MAX);
       if (this.#unwritten === 0) markReady(new Int32Array(barrier), this.#generation);
       else new Int32Array(barrier)[BARRIER_STATE] = BARRIER.ended;

@@ -14,6 +14,7 @@ import {
   type BackendBucket,
   type BucketEntry,
   type RevisionId,
+  type SizedRevision,
   SQLITE_FORMAT,
   type StoredRevision,
   type ValueLifetime,
@@ -53,9 +54,12 @@ const CACHE_KIB = 4 * 1024;
 const LOG_BYTES_KEPT = 64 * 1024 * 1024;
 
 /** Scans read the table in slices of at most this many rows. */
-const SLICE_ROWS_MAX = 1000;
-/** A slice exceeds this size only if it has a single row. */
-const SLICE_BYTES_MAX = 1024 * 1024;
+const SLICE_ROWS_MAX = 512;
+/**
+ * A slice exceeds this size only if it has a single row. For larger blobs, the allocator asks the kernel for fresh pages
+ * each time, which doubles the time to read them.
+ */
+const SLICE_BYTES_MAX = 120 * 1024;
 
 /**
  * Aggregates a slice into one row, with the numbers as text and the values as one blob. A million revisions take 0.6 s
@@ -67,6 +71,13 @@ const VALUES = `SELECT CAST(group_concat(value, '') AS BLOB) FROM (SELECT value 
 /** The length is taken in the inner query, where SQLite need not read the value for it. */
 const NUMBERS = `SELECT max(number), group_concat(main), group_concat(mark), group_concat(bytes)
   FROM (SELECT number, main, sub * 2 + tombstone AS mark, length(value) AS bytes ${ROWS})`;
+
+/**
+ * The values of some revisions, as one blob. They are given as a JSON object `{"main":sub}` whose names may repeat,
+ * because SQLite would parse each nested list again. `CROSS JOIN` keeps their order.
+ */
+const LISTED_VALUES = `SELECT CAST(group_concat(revision.value, '') AS BLOB) FROM json_each(?) AS listed
+  CROSS JOIN revision ON main = CAST(listed.key AS INTEGER) AND sub = listed.atom`;
 
 interface Slice {
   readonly revisions: readonly StoredRevision[];
@@ -164,6 +175,7 @@ export class FileContents implements BackendContents {
   readonly #path: string;
   readonly #beforeSlice: () => void;
   readonly #value: Database.Statement<[number, number], Buffer>;
+  readonly #listedValues: Database.Statement<[string], Buffer | null>;
   readonly #last: Database.Statement<[], RevisionId>;
   readonly #numberFrom: Database.Statement<[number, number], number>;
   readonly #values: Database.Statement<[number, number], Buffer<ArrayBuffer>>;
@@ -186,6 +198,7 @@ export class FileContents implements BackendContents {
     this.#value = db
       .prepare<[number, number], Buffer>("SELECT value FROM revision WHERE main = ? AND sub = ?")
       .pluck();
+    this.#listedValues = db.prepare<[string], Buffer | null>(LISTED_VALUES).pluck();
     this.#last = db.prepare("SELECT main, sub FROM revision ORDER BY number DESC LIMIT 1");
     this.#numberFrom = db
       .prepare<[number, number], number>(
@@ -206,6 +219,18 @@ export class FileContents implements BackendContents {
 
   getRevision(main: number, sub: number): Uint8Array | undefined {
     return withSqliteErrors(this.#path, () => this.#value.get(main, sub));
+  }
+
+  /** Uses one query, because a query for each value spends most of its time on locks and allocations. */
+  getRevisions(wanted: readonly SizedRevision[]): readonly (Uint8Array | undefined)[] {
+    const listed = `{${wanted.map(({ main, sub }) => `"${main}":${sub}`).join()}}`;
+    // A single value may be large, and is not worth a copy.
+    const all = wanted.length > 1 ? withSqliteErrors(this.#path, () => this.#listedValues.get(listed)) : null;
+    // If a row is missing, this finds out which.
+    if (all?.length !== wanted.reduce((sum, { bytes }) => sum + bytes, 0))
+      return wanted.map(({ main, sub }) => this.getRevision(main, sub));
+    const values = new JoinedValues(all);
+    return wanted.map(({ bytes }) => values.take(bytes));
   }
 
   readLastRevision(): RevisionId | undefined {
@@ -241,7 +266,8 @@ export class FileContents implements BackendContents {
       const from = next;
       const row = withSqliteErrors(this.#path, () => this.#sizes.get(from, SLICE_ROWS_MAX));
       if (row === undefined || row[0] === null) return;
-      yield* parseSizes(row);
+      const columns = parseColumns(row);
+      for (let at = 0; at < columns.lengths.length; at += 1) yield getSize(columns, at);
       next = row[0] + 1;
     }
   }
@@ -259,18 +285,19 @@ export class FileContents implements BackendContents {
   #readSlice(number: number): Slice {
     const row = this.#sizes.get(number, this.#sliceRows);
     if (row === undefined || row[0] === null) return { revisions: [], next: number };
-    const sizes = parseSizes(row);
-    const rows = countFittingRows(sizes);
+    const columns = parseColumns(row);
+    const rows = countFittingRows(columns.lengths);
     const bytes = this.#values.get(number, rows) ?? Buffer.alloc(0);
-    let at = 0;
-    const revisions = sizes.slice(0, rows).map(({ main, sub, isTombstone, valueBytes }) => {
-      at += valueBytes;
-      return { main, sub, isTombstone, value: bytes.subarray(at - valueBytes, at) };
-    });
-    const fittingRows = Math.floor((rows * SLICE_BYTES_MAX) / Math.max(at, 1));
-    assert(at === bytes.length, () => `${this.#path} returned ${bytes.length} bytes of ${at}`);
+    const values = new JoinedValues(bytes);
+    const revisions: StoredRevision[] = [];
+    for (let at = 0; at < rows; at += 1) {
+      const { main, sub, isTombstone, valueBytes } = getSize(columns, at);
+      revisions.push({ main, sub, isTombstone, value: values.take(valueBytes) });
+    }
+    assert(values.isAtEnd, () => `the values from ${this.#path} do not have their stated lengths`);
+    const fittingRows = Math.floor((rows * SLICE_BYTES_MAX) / Math.max(bytes.length, 1));
     this.#sliceRows = Math.max(1, Math.min(fittingRows, rows * 2, SLICE_ROWS_MAX));
-    const next = rows === sizes.length ? row[0] + 1 : this.#findRowAfter(revisions);
+    const next = rows === columns.lengths.length ? row[0] + 1 : this.#findRowAfter(revisions);
     return { revisions, next, buffer: bytes.buffer };
   }
 
@@ -278,6 +305,28 @@ export class FileContents implements BackendContents {
   #findRowAfter(revisions: readonly RevisionId[]): number {
     const { main, sub } = must(revisions.at(-1), () => "a slice has no revisions");
     return must(this.#numberFrom.get(main, sub + 1), () => `no revision follows ${main}/${sub}`);
+  }
+}
+
+/** Splits a blob into plain views, which take a fraction of the time of a Buffer's `subarray`. */
+class JoinedValues {
+  readonly #buffer: ArrayBufferLike;
+  readonly #end: number;
+  #at: number;
+
+  constructor({ buffer, byteOffset, length }: Uint8Array) {
+    this.#buffer = buffer;
+    this.#at = byteOffset;
+    this.#end = byteOffset + length;
+  }
+
+  get isAtEnd(): boolean {
+    return this.#at === this.#end;
+  }
+
+  take(length: number): Uint8Array {
+    this.#at += length;
+    return new Uint8Array(this.#buffer, this.#at - length, length);
   }
 }
 
@@ -292,22 +341,29 @@ export function readSqlite<T>(path: string, read: (contents: FileContents) => T)
 }
 
 /** Returns how many of the rows fit into one slice, at least one. */
-function countFittingRows(sizes: readonly RevisionSize[]): number {
+function countFittingRows(lengths: readonly number[]): number {
   let bytes = 0;
-  const beyond = sizes.findIndex(({ valueBytes }) => {
-    bytes += valueBytes;
+  const beyond = lengths.findIndex((length) => {
+    bytes += length;
     return bytes > SLICE_BYTES_MAX;
   });
-  return beyond === -1 ? sizes.length : Math.max(beyond, 1);
+  return beyond === -1 ? lengths.length : Math.max(beyond, 1);
 }
 
-function parseSizes([, mains, marks, lengths]: Numbers): RevisionSize[] {
-  const eachMark = parseNumbers(marks);
-  const eachLength = parseNumbers(lengths);
-  return parseNumbers(mains).map((main, i) => {
-    const mark = eachMark[i] ?? 0;
-    return { main, sub: Math.floor(mark / 2), isTombstone: mark % 2 === 1, valueBytes: eachLength[i] ?? 0 };
-  });
+type Columns = Readonly<Record<"mains" | "marks" | "lengths", readonly number[]>>;
+
+function parseColumns([, mains, marks, lengths]: Numbers): Columns {
+  return { mains: parseNumbers(mains), marks: parseNumbers(marks), lengths: parseNumbers(lengths) };
+}
+
+function getSize({ mains, marks, lengths }: Columns, at: number): RevisionSize {
+  const mark = marks[at] ?? 0;
+  return {
+    main: mains[at] ?? 0,
+    sub: Math.floor(mark / 2),
+    isTombstone: mark % 2 === 1,
+    valueBytes: lengths[at] ?? 0,
+  };
 }
 
 /** Parses a comma-separated list. Unlike `split`, the JSON parser does not create a string for each number. */

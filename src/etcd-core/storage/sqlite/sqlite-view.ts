@@ -1,6 +1,6 @@
 /**
- * The main thread's handle to a view of an SQLite backend. Each view reads on its own thread, unless quorate's files
- * have been upgraded (`isUpgraded`).
+ * The main thread's handle to a view of an SQLite backend. Each view reads on its own thread, unless the database is
+ * very small or quorate's files have been upgraded (`isUpgraded`).
  */
 
 import { open, rm } from "node:fs/promises";

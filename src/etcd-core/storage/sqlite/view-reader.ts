@@ -247,8 +247,16 @@ class FileView {
 /** Writes a bbolt file and returns its size. The file is temporary, so it is not synced. */
 async function writeBbolt(contents: FileContents, path: string): Promise<number> {
   const { size, chunks } = buildBboltFile(contents);
-  await writeTemporary(path, size, () => writeFile(path, chunks(), { flag: "wx", mode: 0o600 }));
+  await writeTemporary(path, size, () => writeFile(path, freeEach(chunks()), { flag: "wx", mode: 0o600 }));
   return size;
+}
+
+/** Frees each chunk when the next is requested, so that its memory is used again long before a garbage collection. */
+function* freeEach(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
+  for (const chunk of chunks) {
+    yield chunk;
+    (chunk.buffer as ArrayBuffer).transfer(0);
+  }
 }
 
 /**

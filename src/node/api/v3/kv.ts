@@ -22,7 +22,12 @@ import {
 } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#etcd-api/proto/key-range.ts";
 import { decodePutRequest, decodeRangeRequest } from "#etcd-api/proto/kv-decoders.ts";
-import { encodePutResult, encodeRangeResult, encodeTxnResult } from "#etcd-api/proto/kv-encoders.ts";
+import {
+  encodePutResult,
+  encodeRangeResult,
+  encodeRangeValues,
+  encodeTxnResult,
+} from "#etcd-api/proto/kv-encoders.ts";
 import type { EncodedMessage, Pieces } from "#etcd-api/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { runWithReservation } from "#etcd-api/server/run-with-reservation.ts";
@@ -401,5 +406,5 @@ function* measureValues(found: OpenRange): Steps<number | undefined> {
 
 function* readNextPart({ kvs, rest }: OpenRange): Steps<Uint8Array | undefined> {
   while (kvs.length === 0 && rest?.next().done === false) yield;
-  return kvs.length === 0 ? undefined : encodeMessage(RangeResultSchema, { kvs: kvs.splice(0) });
+  return kvs.length === 0 ? undefined : encodeRangeValues(kvs.splice(0));
 }

@@ -15,6 +15,7 @@ import {
   type StatusResponse,
   StatusResponseSchema,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { encodeSnapshotPart } from "#etcd-api/proto/kv-encoders.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerCall, ServerStream } from "#etcd-api/server/service.ts";
 import { getStorageVersion } from "#etcd-core/cluster/presented-version.ts";
@@ -195,14 +196,14 @@ async function sendSnapshot(
       if (!call.lane.takeTurn()) await call.lane.nextTurn();
       sent += blob.length;
       hash.update(blob);
-      if (!(await writer.send({ remainingBytes: BigInt(size - sent), blob, version }))) return;
+      if (!(await writer.sendEncoded(encodeSnapshotPart(size - sent, blob, version)))) return;
     }
     const digest = hash.digest();
     logger.info(
       { "total-bytes": size, "checksum-size": digest.length },
       "sending database sha256 checksum to client",
     );
-    if (!(await writer.send({ blob: digest, version }))) return;
+    if (!(await writer.sendEncoded(encodeSnapshotPart(0, digest, version)))) return;
     logger.info({ "total-bytes": size }, "successfully sent database snapshot to client");
   } catch (error) {
     logger.warn({ error }, "failed to send database snapshot to client");

@@ -47,9 +47,13 @@ export class PacedWriter<Response> implements OpenStream {
   }
 
   /** Writes a response, and resolves when the next one may follow. @returns False if the stream has ended. */
-  async send(response: Response): Promise<boolean> {
-    if (!this.isClosed && !this.#stream.write(response)) await this.waitForDrain();
-    return !this.isClosed;
+  send(response: Response): Promise<boolean> {
+    return this.#pace(() => this.#stream.write(response));
+  }
+
+  /** Like `send`, for an encoded response. */
+  sendEncoded(response: Uint8Array): Promise<boolean> {
+    return this.#pace(() => this.#stream.writeEncoded(response));
   }
 
   /** Resolves when the client has room again, or the stream has ended. */
@@ -71,6 +75,11 @@ export class PacedWriter<Response> implements OpenStream {
     this.#stream.fail(error);
     this.#close();
     this.onFail?.(error);
+  }
+
+  async #pace(write: () => boolean): Promise<boolean> {
+    if (!this.isClosed && !write()) await this.waitForDrain();
+    return !this.isClosed;
   }
 
   #close(): void {

@@ -2,11 +2,18 @@
 import { create, type DescMessage, type MessageShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { DEPTH_MAX, decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
-import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { Event_EventType, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import { InternalRaftRequestSchema, RequestHeaderSchema } from "#etcd-api/proto/gen/raft_internal_pb.ts";
-import { PutResultSchema, RangeResultSchema, TxnResultSchema } from "#etcd-api/proto/gen/results_pb.ts";
+import {
+  PutResultSchema,
+  RangeResultSchema,
+  TxnResultSchema,
+  WatchResultSchema,
+} from "#etcd-api/proto/gen/results_pb.ts";
 import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import {
+  decodeKeyFields,
+  decodeKeyValue,
   decodeKvEntry,
   decodePutRequest,
   decodeRangeRequest,
@@ -14,9 +21,13 @@ import {
 } from "#etcd-api/proto/kv-decoders.ts";
 import {
   encodeEntry,
+  encodeEventField,
+  encodeKeyFields,
   encodeKeyValue,
   encodePutResult,
   encodeRangeResult,
+  encodeRangeValues,
+  encodeSnapshotPart,
   encodeTxnResult,
 } from "#etcd-api/proto/kv-encoders.ts";
 import { Writer } from "#etcd-api/proto/wire.ts";
@@ -52,6 +63,37 @@ test("values and responses get the library's bytes", () => {
   }
 });
 
+test("the parts of long responses get the library's bytes", () => {
+  const random = new Random(5);
+  for (let run = 0; run < RUNS; run++) {
+    const { kvs } = draw(random, RangeResultSchema);
+    expect(toHex(encodeRangeValues(kvs))).toBe(toHex(encodeMessage(RangeResultSchema, { kvs })));
+    const type = random.pick([Event_EventType.PUT, Event_EventType.DELETE]);
+    const kv = new Uint8Array(1 + random.below(300)).fill(run);
+    const prevKv = run % 2 === 0 ? undefined : new Uint8Array(1 + random.below(20_000));
+    expect(toHex(encodeEventField(type, kv, prevKv))).toBe(
+      toHex(encodeMessage(WatchResultSchema, { events: [{ type, kv, prevKv }] })),
+    );
+    const { blob, version } = draw(random, rpc.SnapshotResponseSchema);
+    const remaining = random.pick([0, random.below(1000), 2 ** 40]);
+    expect(toHex(encodeSnapshotPart(remaining, blob, version))).toBe(
+      toHex(encodeMessage(rpc.SnapshotResponseSchema, { remainingBytes: BigInt(remaining), blob, version })),
+    );
+  }
+});
+
+test("the fields of a key are those of its KeyValue, without the value", () => {
+  const random = new Random(6);
+  const drawCount = (): bigint => BigInt(random.pick([0, random.below(1000), Number.MAX_SAFE_INTEGER]));
+  for (let run = 0; run < RUNS; run++) {
+    const counts = { createRevision: drawCount(), modRevision: drawCount(), version: drawCount() };
+    const kv = { ...draw(random, KeyValueSchema), ...counts };
+    expect(toHex(encodeKeyFields(decodeKeyFields(encodeKeyValue(kv))))).toBe(
+      encodeToHex(KeyValueSchema, { ...kv, value: new Uint8Array(0) }),
+    );
+  }
+});
+
 test("log entries get the library's bytes, and only puts and transactions are decoded here", () => {
   const random = new Random(2);
   for (let run = 0; run < RUNS; run++) {
@@ -72,6 +114,7 @@ test("log entries get the library's bytes, and only puts and transactions are de
 });
 
 const DECODERS = [
+  { schema: KeyValueSchema, decode: decodeKeyValue },
   { schema: rpc.RangeRequestSchema, decode: decodeRangeRequest },
   { schema: rpc.PutRequestSchema, decode: decodePutRequest },
   { schema: rpc.TxnRequestSchema, decode: decodeTxnRequest },

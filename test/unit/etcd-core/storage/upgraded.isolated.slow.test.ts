@@ -72,3 +72,17 @@ test("a view fails instead of hanging if an upgrade keeps the writer's thread fr
   expect([...backend.revisions(0)]).toHaveLength(1);
   await backend.close();
 });
+
+test("even without an upgrade, a small database is hashed without a thread, and to the same result", async () => {
+  vi.mocked(isUpgraded).mockReturnValue(false);
+  const backend = newBackend();
+  onTestFinished(() => backend.close());
+  backend.putRevision(2, 0, false, new Uint8Array(100));
+  const small = await backend.takeView().hashKv(2, -1);
+  expect(startThread).not.toHaveBeenCalled();
+
+  backend.putRevision(3, 0, false, new Uint8Array(1_000_000));
+  await backend.makeDurable();
+  expect(await backend.takeView().hashKv(2, -1)).toBe(small);
+  expect(vi.mocked(startThread).mock.calls.map(([, name]) => name)).toContain("view-thread");
+});

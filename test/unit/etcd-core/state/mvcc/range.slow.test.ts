@@ -1,8 +1,8 @@
 /** One test for each rule of ranges. against-model.test.ts checks combinations of the rules against a model. */
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
-import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import { type RangeResult, RangeResultSchema } from "#etcd-api/proto/gen/results_pb.ts";
 import {
   RangeRequest_SortOrder,
@@ -14,6 +14,7 @@ import { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 import { RESPONSE_TOO_LARGE } from "#etcd-core/state/mvcc/range-size.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
+import { Random } from "#test/sim/random.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import { PlainLeases } from "./support/leases.ts";
@@ -294,4 +295,55 @@ describe("a range of large values", () => {
       ).count,
     ).toBe(64n);
   });
+});
+
+describe("a range that does not read each value on its own", () => {
+  const decodeAll = ({ kvs }: RangeResult): KeyValue[] => kvs.map((kv) => decodeMessage(KeyValueSchema, kv));
+  const withoutValues = (range: RangeResult): KeyValue[] =>
+    decodeAll(range).map((kv) => ({ ...kv, value: new Uint8Array(0) }));
+
+  test("has the stored fields with keysOnly, even if a lease no longer exists", () => {
+    const backend = new MemoryBackend();
+    const open = (...leases: bigint[]): KeySpace =>
+      runToEnd(KeySpace.openInSteps(backend, new PlainLeases(new Set(leases))));
+    const random = new Random(1);
+    const before = open(7n, -8n);
+    for (let at = 0; at < 300; at += 1) {
+      const key = `\u00ff${random.below(40)}`;
+      if (random.below(5) === 0) before.deleteRange(buildDelete(key));
+      else before.put(buildPut(key, "value", { lease: random.pick([0n, 7n, -8n]) }));
+    }
+    const read = vi.spyOn(backend, "getRevision");
+    for (const space of [before, open(7n)])
+      for (const revision of [0n, 200n]) {
+        const expected = withoutValues(space.range(buildRange(...ALL, { revision })));
+        expect(new Set(expected.map(({ lease }) => lease))).toEqual(new Set([0n, 7n, -8n]));
+        read.mockClear();
+        expect(decodeAll(space.range(buildRange(...ALL, { revision, keysOnly: true })))).toEqual(expected);
+        expect(read.mock.calls.length > 0).toBe(revision > 0n);
+      }
+  });
+
+  test("does not show a write between its steps with keysOnly", () => {
+    const space = createFilledKeySpace(3000, 1);
+    const expected = withoutValues(space.range(buildRange(...ALL)));
+    const found = space.openRange(buildRange(...ALL, { keysOnly: true }));
+    for (let key = 2999; found.rest?.next().done === false; key -= 2) {
+      space.put(buildPut(formatNumberedKey(key)));
+      space.deleteRange(buildDelete(formatNumberedKey(key - 1)));
+    }
+    expect(decodeAll(found)).toEqual(expected);
+  });
+
+  test.each([RangeRequest_SortOrder.NONE, RangeRequest_SortOrder.DESCEND])(
+    "has every value once if it is large, in sort order %i",
+    (sortOrder) => {
+      const space = createFilledKeySpace(1000, 10_000);
+      const keys = Array.from({ length: 1000 }, (_, at) => formatNumberedKey(at));
+      const found = decodeAll(space.range(buildRange(...ALL, { sortOrder })));
+      expect(found.map(({ key }) => decodeLatin1(key))).toEqual(
+        sortOrder === RangeRequest_SortOrder.NONE ? keys : keys.toReversed(),
+      );
+    },
+  );
 });

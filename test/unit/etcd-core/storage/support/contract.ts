@@ -1,7 +1,13 @@
 /** The contract that every backend must meet. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { type Backend, BUCKETS, type StoredRevision } from "#etcd-core/storage/backend.ts";
+import {
+  type Backend,
+  BUCKETS,
+  type SizedRevision,
+  type StoredRevision,
+} from "#etcd-core/storage/backend.ts";
 import { readConsistentIndex } from "#etcd-core/storage/consistent-index.ts";
+import { Random } from "#test/sim/random.ts";
 import { encodeTestKeyValue, write } from "./key-values.ts";
 
 export interface Opened {
@@ -32,6 +38,31 @@ export function describeBackendContract(name: string, open: () => Promise<Opened
       await backend.makeDurable();
       expect(Buffer.from(backend.getRevision(2, 0) ?? [])).toEqual(Buffer.from(one));
       expect(backend.getRevision(3, 0)).toBeUndefined();
+    });
+
+    test("are read together as they are one by one, in any order and wherever they are kept", async () => {
+      const opened = await open();
+      const random = new Random(1);
+      const all: (SizedRevision & { value: Buffer })[] = [];
+      const add = (backend: Backend, main: number): void => {
+        for (let sub = 0; sub < 3; sub += 1) {
+          const value = Buffer.from(Array.from({ length: random.below(300) }, () => random.below(256)));
+          backend.putRevision(main, sub, false, value);
+          all.push({ main, sub, bytes: value.length, value });
+        }
+      };
+      for (const main of [2, 3, 4, 50, 2 ** 40]) add(opened.backend, main);
+      const backend = (await opened.again?.()) ?? opened.backend;
+      onTestFinished(() => backend.close());
+      add(backend, 2 ** 40 + 1);
+      const read = (wanted: readonly SizedRevision[]): unknown[] =>
+        backend.getRevisions(wanted).map((value) => value && Buffer.from(value));
+      for (let length = 0; length < 40; length += 1) {
+        const wanted = Array.from({ length }, () => random.pick(all));
+        const values = wanted.map(({ value }) => value);
+        expect(read(wanted)).toEqual(values);
+        expect(read([{ main: 5, sub: 0, bytes: 9 }, ...wanted])).toEqual([undefined, ...values]);
+      }
     });
 
     test("are listed in order of main and sub, whether committed or not", async () => {
