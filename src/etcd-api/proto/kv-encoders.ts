@@ -5,7 +5,7 @@
  */
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { encodeMessage } from "./codec.ts";
-import type { Event_EventType, KeyValue } from "./gen/kv_pb.ts";
+import { Event_EventType, type KeyValue } from "./gen/kv_pb.ts";
 import { type InternalRaftRequest, InternalRaftRequestSchema } from "./gen/raft_internal_pb.ts";
 import {
   DeleteRangeResultSchema,
@@ -25,7 +25,7 @@ import {
 } from "./gen/rpc_pb.ts";
 import type { KeyFields } from "./kv-decoders.ts";
 import { Slab } from "./slab.ts";
-import { Writer } from "./wire.ts";
+import { getFieldSize, Writer } from "./wire.ts";
 
 const writer = new Writer();
 /** Each result keeps its whole block alive, so messages with different lifetimes have different slabs. */
@@ -57,11 +57,16 @@ export function encodeEventField(
   kv: Uint8Array,
   prevKv: Uint8Array | undefined,
 ): Uint8Array {
-  const start = writer.begin(11);
+  // With `begin` and `end`, the writer would have to move the values.
+  writer.head(
+    11,
+    (type === Event_EventType.PUT ? 0 : 2) +
+      getFieldSize(kv.length) +
+      (prevKv === undefined ? 0 : getFieldSize(prevKv.length)),
+  );
   writeEnum(1, type);
   writer.bytes(2, kv);
   if (prevKv !== undefined) writer.bytes(3, prevKv);
-  writer.end(start);
   return SLABS.responses.copy(writer.view());
 }
 

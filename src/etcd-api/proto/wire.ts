@@ -219,6 +219,9 @@ export function getVarintSize(value: number): number {
   return size;
 }
 
+/** Returns the encoded size of a field of `length` bytes whose tag is one byte. */
+export const getFieldSize = (length: number): number => 1 + getVarintSize(length) + length;
+
 /** Returns the size in bytes of a 64-bit varint, from 1 to 10. */
 export function getVarintSize64(value: bigint): number {
   wide[0] = value;

@@ -256,7 +256,7 @@ export class V3Clients {
   }
 
   #onBatch(watch: SimWatch, batch: WatchBatch): void {
-    for (const { kv, type } of decodeMessage(WatchResponseSchema, batch.fields).events) {
+    for (const { kv, type } of decodeMessage(WatchResponseSchema, batch.encodeAfter([])).events) {
       if (kv === undefined) throw new Violation("watches", "an event without a key");
       const value = type === Event_EventType.PUT ? decodeText(kv.value) : undefined;
       watch.events.push({ key: decodeText(kv.key), value, revision: toNumber(kv.modRevision) });

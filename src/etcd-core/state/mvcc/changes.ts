@@ -2,7 +2,7 @@
 
 import type { KeyRange } from "#etcd-api/proto/key-range.ts";
 import { decodeKeyFields } from "#etcd-api/proto/kv-decoders.ts";
-import type { StoredRevision } from "#etcd-core/storage/backend.ts";
+import type { StoredRevision, ValueLifetime } from "#etcd-core/storage/backend.ts";
 import { compareRevisions } from "#etcd-core/storage/revision-key.ts";
 import type { StepMeter } from "#lib/limits/steps.ts";
 import type { KeyHistory } from "./key-history.ts";
@@ -16,8 +16,12 @@ const WINDOW_REVISIONS = 8000;
 const SCANNED_PER_READ = 8;
 
 /** Implements `KeySpace.readChangesSince`. */
-export function* scanChanges({ backend }: KeyStore, from: number): Generator<KeyChange, void, void> {
-  for (const revision of backend.revisions(from)) yield toChange(revision);
+export function* scanChanges(
+  { backend }: KeyStore,
+  from: number,
+  lifetime: ValueLifetime,
+): Generator<KeyChange, void, void> {
+  for (const revision of backend.revisions(from, lifetime)) yield toChange(revision);
 }
 
 /** Implements `KeySpace.readChangesIn`. It takes the changes from the index while they are rare, and then scans. */
@@ -45,7 +49,7 @@ export function* readChangesIn(
     }
     next = end;
   }
-  yield* scanChanges(store, next);
+  yield* scanChanges(store, next, "borrowed");
 }
 
 /** Returns the keys in the ranges that have changed at or after `from`, or undefined if there are too many to search. */

@@ -215,10 +215,13 @@ export class KeySpace {
 
   /** Lazily yields all changes from an uncompacted revision on, including those made during the iteration. */
   readChangesSince(revision: number): Iterable<KeyChange> {
-    return scanChanges(this.#store, revision);
+    return scanChanges(this.#store, revision, "owned");
   }
 
-  /** Like `readChangesSince`, but it may leave out changes outside the ranges. It charges `meter` for finding them. */
+  /**
+   * Like `readChangesSince`, but it may leave out changes outside the ranges, and `stored` is valid only until the next
+   * change is requested. It charges `meter` for the search.
+   */
   readChangesIn(ranges: readonly KeyRange[], revision: number, meter: StepMeter): Iterable<KeyChange> {
     return readChangesIn(this.#store, ranges, revision, meter);
   }

@@ -16,7 +16,7 @@ import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
 import { decodeKeyFields, decodeKeyValue } from "#etcd-api/proto/kv-decoders.ts";
 import { encodeKeyFields } from "#etcd-api/proto/kv-encoders.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
-import { getVarintSize } from "#etcd-api/proto/wire.ts";
+import { getFieldSize } from "#etcd-api/proto/wire.ts";
 import type { SizedRevision } from "#etcd-core/storage/backend.ts";
 import { STEP_BYTES, type StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
@@ -198,9 +198,6 @@ function* readRange(
     return sum;
   }
 }
-
-/** Returns the encoded size of a field of `length` bytes whose tag is one byte. */
-const getFieldSize = (length: number): number => 1 + getVarintSize(length) + length;
 
 /** Returns the fields of a key's revision. It reads the backend only for an old revision, or if `needsStored`. */
 export function readFields(

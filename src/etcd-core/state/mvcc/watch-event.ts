@@ -37,7 +37,7 @@ export class WatchBatch {
   readonly revision: number;
   /** At least one event, in order. All events of a revision are in the same batch. */
   readonly events: readonly WatchEvent[];
-  /** The length of `fields`. */
+  /** The encoded length of the events. */
   readonly bytes: number;
   #fields: Uint8Array | undefined;
 
@@ -47,10 +47,13 @@ export class WatchBatch {
     this.bytes = events.reduce((length, { field }) => length + field.length, 0);
   }
 
-  /** All events, as the fields of a WatchResponse. */
-  get fields(): Uint8Array {
-    this.#fields ??= concatBytes(this.events.map(({ field }) => field));
-    return this.#fields;
+  /** Returns a WatchResponse: the fields in `head`, followed by the events. */
+  encodeAfter(head: readonly Uint8Array[]): Uint8Array {
+    if (this.#fields !== undefined) return concatBytes([...head, this.#fields]);
+    // Most batches go to one watch, so the events are joined in its response, from which the others copy them.
+    const response = concatBytes([...head, ...this.events.map(({ field }) => field)]);
+    this.#fields = response.subarray(response.length - this.bytes);
+    return response;
   }
 
   get firstRevision(): number {

@@ -73,10 +73,11 @@ export class WatchIterator implements WatchReceiver, OpenStream {
         this.#wake = resolve;
       });
     }
-    const { revision, fields } = this.#batch;
+    const batch = this.#batch;
     this.#batch = undefined;
     this.#node.watches.resume(this);
-    return { revision, events: decodeMessage(WatchResponseSchema, fields).events };
+    const { events } = decodeMessage(WatchResponseSchema, batch.encodeAfter([]));
+    return { revision: batch.revision, events };
   }
 
   close(): void {

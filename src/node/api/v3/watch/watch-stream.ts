@@ -131,7 +131,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     if (open.isFragmented) {
       const bytesMax = this.#context.maxRequestBytes + GRPC_OVERHEAD_BYTES;
       for (const part of encodeEventFragments(head, batch, bytesMax)) this.#send(part);
-    } else this.#send(concatBytes([...head, batch.fields]));
+    } else this.#send(batch.encodeAfter(head));
     if (open.isQuiet !== undefined) open.isQuiet = false;
     this.#context.watchUsage.events += batch.events.length;
   }
@@ -378,7 +378,7 @@ function encodeEventFragments(
   batch: WatchBatch,
   bytesMax: number,
 ): readonly Uint8Array[] {
-  const whole = concatBytes([...head, batch.fields]);
+  const whole = batch.encodeAfter(head);
   if (whole.length < bytesMax || batch.events.length < 2) return [whole];
   const fragmentHead = concatBytes([...head, encodeMessage(WatchResponseSchema, { fragment: true })]);
   const headBytes = fragmentHead.length;

@@ -48,11 +48,12 @@ describe("splitting watch events into batches", () => {
 describe("a watch batch", () => {
   const batch = new WatchBatch(9, [event(2), event(3), event(3)]);
 
-  test("has the fields of all its events, encoded once", () => {
-    expect([...batch.fields]).toEqual([2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3]);
-    expect(batch.fields).toBe(batch.fields);
-    const single = event(2);
-    expect(new WatchBatch(9, [single]).fields).toBe(single.field);
+  test("has all its events after the head of each response, and joins them once", () => {
+    const fields = [2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3];
+    const first = batch.encodeAfter([Uint8Array.of(7), Uint8Array.of(8)]);
+    expect([...first]).toEqual([7, 8, ...fields]);
+    expect([...batch.encodeAfter([Uint8Array.of(9)])]).toEqual([9, ...fields]);
+    expect(batch.encodeAfter([]).buffer).toBe(first.buffer);
   });
 
   test("from() returns the same batch, its later events or undefined, depending on the revision", () => {

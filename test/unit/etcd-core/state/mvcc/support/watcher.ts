@@ -35,7 +35,7 @@ export class Watcher implements WatchReceiver {
   onEvents(watch: Watch, batch: WatchBatch): void {
     if (!this.isReady) throw new Error("got events although it is not ready");
     this.onBatch?.(watch, batch);
-    const { events } = decodeMessage(WatchResponseSchema, batch.fields);
+    const { events } = decodeMessage(WatchResponseSchema, batch.encodeAfter([]));
     this.received.push({ watch, revision: batch.revision, lines: events.map(formatEvent) });
   }
 
