@@ -3,27 +3,18 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../tools.ts";
 
-/** Native addons, and libraries that the sources load with `require`. A convention test keeps the list complete. */
-export const UNBUNDLED: readonly string[] = [
-  "@node-rs/bcrypt",
-  "@node-rs/crc32",
-  "better-sqlite3",
-  "jose",
-  "yaml",
-];
-
 type Manifest = Partial<Record<"dependencies" | "optionalDependencies", Record<string, string>>>;
 
-/** Returns the folders of these libraries and of their installed dependencies, as paths from the root. */
+/** Returns the folders of quorate's `dependencies` and of their installed dependencies, as paths from the root. */
 export function listUnbundledFolders(): string[] {
-  const folders = new Set(UNBUNDLED.map((name) => `node_modules/${name}`));
+  const folders = new Set(["."]);
   for (const folder of folders) {
     const manifest = JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8")) as Manifest;
     for (const name of Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies })) {
-      const places = [`${folder}/node_modules/${name}`, `node_modules/${name}`];
+      const places = [join(folder, "node_modules", name), `node_modules/${name}`];
       const installed = places.find((place) => existsSync(join(root, place)));
       if (installed !== undefined) folders.add(installed);
     }
   }
-  return [...folders];
+  return [...folders].slice(1);
 }

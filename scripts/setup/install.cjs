@@ -1,22 +1,38 @@
 // Installs the dependencies of a clone.
 "use strict";
-const { existsSync, readdirSync, readFileSync } = require("node:fs");
+const { existsSync, readdirSync, readFileSync, statSync, utimesSync } = require("node:fs");
 const path = require("node:path");
 const { ROOT, runNpm, step } = require("./run.cjs");
 
 const BUNDLER = path.join(ROOT, "node_modules/@rolldown");
+const LOCK = path.join(ROOT, "package-lock.json");
+const INSTALLED_LOCK = path.join(ROOT, "node_modules/.package-lock.json");
 
 /** Whether node_modules has each package of the lock file at its version. Optional packages may be absent. */
 function isInstalled({ dev }) {
-  const installedLock = path.join(ROOT, "node_modules/.package-lock.json");
-  if (!existsSync(installedLock)) return false;
-  const wanted = JSON.parse(readFileSync(path.join(ROOT, "package-lock.json"), "utf8")).packages;
-  const have = JSON.parse(readFileSync(installedLock, "utf8")).packages;
+  if (!existsSync(INSTALLED_LOCK)) return false;
+  const wanted = JSON.parse(readFileSync(LOCK, "utf8")).packages;
+  const have = JSON.parse(readFileSync(INSTALLED_LOCK, "utf8")).packages;
   return Object.entries(wanted).every(
     ([location, entry]) =>
-      location === "" ||
+      // quorate itself and its workspace are no downloads.
+      !location.includes("node_modules/") ||
+      entry.link ||
       (have[location] ? have[location].version === entry.version : entry.optional || (entry.dev && !dev)),
   );
+}
+
+/**
+ * `bin/quorate` runs the setup while the lock file is newer than the installation. After a pull that has changed the file
+ * but no version, nothing is installed, so every start would pay for the setup.
+ */
+function backdateLockFile() {
+  try {
+    const before = Math.floor(statSync(INSTALLED_LOCK).mtimeMs / 1000);
+    utimesSync(LOCK, before, before);
+  } catch {
+    // The clone is read-only.
+  }
 }
 
 /** Whether the development packages were installed at some time, even if they are out of date now. */
@@ -38,4 +54,4 @@ async function install(node, { dev }) {
     throw new Error(`\`npm ${command}\` failed; fix the error above and try again`);
 }
 
-module.exports = { BUNDLER, hasBundler, install, isInstalled };
+module.exports = { BUNDLER, backdateLockFile, hasBundler, install, isInstalled };

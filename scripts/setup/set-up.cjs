@@ -3,7 +3,7 @@
 const { existsSync } = require("node:fs");
 const path = require("node:path");
 const { chooseNode, findNode, linkNode } = require("./choose-node.cjs");
-const { hasBundler, install, isInstalled } = require("./install.cjs");
+const { backdateLockFile, hasBundler, install, isInstalled } = require("./install.cjs");
 const { withLock } = require("./lock.cjs");
 const { ROOT, exitWithError, run, step } = require("./run.cjs");
 
@@ -34,6 +34,6 @@ async function setUp({ needsBuild, needsDev = true }) {
   });
 }
 
-if (require.main === module) setUp({ needsBuild: true }).catch(exitWithError);
+if (require.main === module) setUp({ needsBuild: true }).then(backdateLockFile).catch(exitWithError);
 
 module.exports = { setUp };

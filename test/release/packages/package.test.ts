@@ -18,8 +18,8 @@ const RUNTIMES = ["26"] as const;
 const TOO_OLD = "12";
 /** The oldest Node that can import quorate from a clone. */
 const OLDEST_IMPORTER = "18";
-/** The S3 and ACME libraries and their dependencies take 23 and 14 MB of this. */
-const INSTALLED_BYTES_MAX = 116e6;
+/** Most of this is better-sqlite3, which has its sources and the binaries of all systems. */
+const INSTALLED_BYTES_MAX = 50e6;
 const RUNTIME = `node-${process.platform}-${process.arch}`;
 
 const PUBLISHED =

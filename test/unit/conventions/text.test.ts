@@ -42,7 +42,7 @@ test("concurrent tests use context.expect and context.onTestFinished, because th
 });
 
 test("the lock file names no registry, so that npm uses the one that is configured on the machine", () => {
-  expect(findMatchingLines(["package-lock.json"], /"resolved":/)).toEqual([]);
+  expect(findMatchingLines(["package-lock.json"], /"resolved": "(?!scripts\/bundled")/)).toEqual([]);
 });
 
 test("no file names the host of a package registry or mirror", () => {

@@ -360,6 +360,15 @@ describe.each([
     expect(clone.npmCommands).toHaveLength(2);
   });
 
+  test("runs the setup only once after a pull that has changed the lock file but no version", async () => {
+    const clone = new FakeClone(version).addMicromamba();
+    await clone.launch();
+    utimesSync(join(clone.folder, "node_modules/.package-lock.json"), 1, 1);
+    await clone.launch();
+    clone.write("scripts/setup/set-up.cjs", "throw new Error('the setup has run again');");
+    expect(await clone.launch()).toMatchObject({ code: 0, stdout, stderr: "" });
+  });
+
   test("passes on the arguments and the exit code unchanged", async () => {
     const clone = new FakeClone(version).addMicromamba();
     clone.write("src/main.ts", "console.log(JSON.stringify(process.argv.slice(2))); process.exitCode = 3;");
