@@ -5,6 +5,7 @@
 
 /** Alternating names and values. */
 export type RawHeaders = readonly string[];
+type HeaderPair = readonly [name: string, value: string];
 
 const HOP_BY_HOP = new Set([
   "connection",
@@ -20,7 +21,8 @@ const HOP_BY_HOP = new Set([
 ]);
 
 /** The proxy has begun to read the body, so it sets the length itself and needs no 100 Continue. */
-const BODY_HEADERS = new Set(["content-length", "expect"]);
+const BODY_HEADERS = ["content-length", "expect"];
+const DROPPED_FROM_REQUESTS = new Set([...HOP_BY_HOP, ...BODY_HEADERS]);
 
 export interface ForwardedRequest {
   readonly rawHeaders: RawHeaders;
@@ -42,20 +44,16 @@ export function filterRequestHeaders({
   bodyBytes,
   withheld = [],
 }: ForwardedRequest): string[] {
-  const dropped = new Set([
-    ...HOP_BY_HOP,
-    ...BODY_HEADERS,
-    ...withheld,
-    ...listConnectionHeaders(rawHeaders),
-  ]);
+  const pairs = toPairs(rawHeaders);
+  const dropped = new Set([...withheld, ...listConnectionHeaders(pairs)]);
   const passed: string[] = [];
   const forwardedFor: string[] = [];
   let host: string | undefined;
-  for (const [name, value] of toPairs(rawHeaders)) {
+  for (const [name, value] of pairs) {
     const lower = name.toLowerCase();
     if (lower === "host") host ??= value;
     else if (lower === "x-forwarded-for") forwardedFor.push(value);
-    else if (!dropped.has(lower)) passed.push(name, value);
+    else if (!DROPPED_FROM_REQUESTS.has(lower) && !dropped.has(lower)) passed.push(name, value);
   }
   if (clientAddress !== undefined) forwardedFor.push(clientAddress);
   if (forwardedFor.length > 0) passed.push("X-Forwarded-For", forwardedFor.join(", "));
@@ -66,24 +64,29 @@ export function filterRequestHeaders({
 
 /** The proxy's own `--cors` decides. Besides, a browser rejects a response that has these headers twice. */
 const CORS_HEADERS = ["origin", "methods", "headers"].map((name) => `access-control-allow-${name}`);
+const DROPPED_FROM_RESPONSES = new Set([...HOP_BY_HOP, ...CORS_HEADERS]);
 
 /** Drops the CORS and hop-by-hop headers (RFC 9110 §7.6.1). Returns alternating names and values, like Node's `rawHeaders`. */
 export function filterResponseHeaders(rawHeaders: RawHeaders): string[] {
-  const dropped = new Set([...HOP_BY_HOP, ...CORS_HEADERS, ...listConnectionHeaders(rawHeaders)]);
-  return toPairs(rawHeaders).flatMap(([name, value]) =>
-    dropped.has(name.toLowerCase()) ? [] : [name, value],
-  );
+  const pairs = toPairs(rawHeaders);
+  const dropped = new Set(listConnectionHeaders(pairs));
+  const passed: string[] = [];
+  for (const [name, value] of pairs) {
+    const lower = name.toLowerCase();
+    if (!DROPPED_FROM_RESPONSES.has(lower) && !dropped.has(lower)) passed.push(name, value);
+  }
+  return passed;
 }
 
 /** Returns the names in the Connection header, which are also hop-by-hop headers. */
-function listConnectionHeaders(rawHeaders: RawHeaders): string[] {
-  return toPairs(rawHeaders)
+function listConnectionHeaders(pairs: readonly HeaderPair[]): string[] {
+  return pairs
     .filter(([name]) => name.toLowerCase() === "connection")
     .flatMap(([, value]) => value.split(",").map((each) => each.trim().toLowerCase()));
 }
 
-function toPairs(rawHeaders: RawHeaders): (readonly [name: string, value: string])[] {
-  const found: (readonly [string, string])[] = [];
+function toPairs(rawHeaders: RawHeaders): HeaderPair[] {
+  const found: HeaderPair[] = [];
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
     found.push([rawHeaders[at] ?? "", rawHeaders[at + 1] ?? ""]);
   }

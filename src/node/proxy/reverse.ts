@@ -42,6 +42,8 @@ interface RequestBody {
   readonly isComplete: boolean;
 }
 
+const NO_BODY: RequestBody = { start: Buffer.alloc(0), isComplete: true };
+
 /** A connection has broken after a write was sent. The member may have applied the write, or may still do so. */
 class UnknownOutcomeError extends Error {}
 
@@ -59,9 +61,7 @@ export type Forward = (
   extra: readonly string[],
 ) => Promise<void>;
 
-interface Outbound extends Pick<RequestOptions, "method" | "path" | "headers"> {
-  readonly signal: AbortSignal;
-}
+type Outbound = Pick<RequestOptions, "method" | "path" | "headers">;
 
 export function createForward({ cluster, upstream, metrics, logger }: ReverseOptions): Forward {
   const info = createThrottledLog((fields, msg) => logger.info(fields, msg));
@@ -75,7 +75,7 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
     available: readonly Endpoint[],
     incoming: IncomingMessage,
     body: RequestBody,
-    signal: AbortSignal,
+    outgoing: ServerResponse,
   ): Promise<IncomingMessage | undefined> => {
     const { method = "" } = incoming;
     const candidates = new Set(available);
@@ -84,7 +84,7 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
       metrics.countDropped(method, "failed_sending_request");
       info({ url: endpoint.url.text, error }, "failed to direct request");
     };
-    for (let mayReuse = true; !signal.aborted; mayReuse = false) {
+    for (let mayReuse = true; !outgoing.destroyed; mayReuse = false) {
       const findIdle = () => (mayReuse ? upstream.findIdle(cluster.endpoints, incoming.socket) : undefined);
       const connection: (Pick<Connection, "endpoint"> & Partial<Connection>) | undefined =
         findIdle() ??
@@ -93,12 +93,16 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
       if (connection === undefined) break;
       const { endpoint, socket } = connection;
       cluster.endpoints.assign(incoming.socket);
-      const outbound = buildOutbound(incoming, formatHostHeader(endpoint.url), body, signal);
+      const outbound = buildOutbound(incoming, formatHostHeader(endpoint.url), body);
       const request = upstream.startRequest({ ...outbound, target: endpoint.url, socket });
+      // An AbortSignal would do the same, but is expensive to create for every request.
+      const cancel = (): void => void request.destroy();
+      if (outgoing.destroyed) cancel();
+      outgoing.on("close", cancel);
       try {
         return await sendBody(request, body, incoming);
       } catch (error) {
-        if (signal.aborted) break;
+        if (outgoing.destroyed) break;
         // Two failures do not count against the member. It may have closed an idle connection just as we reused it. Or a
         // streamed body may have broken off, which a client can cause on purpose to get a healthy member marked unavailable.
         const isStale = request.reusedSocket && STALE_CODES.has(getErrorCode(error));
@@ -112,6 +116,8 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
           continue;
         if (!REPEATABLE_METHODS.has(method) || !body.isComplete)
           throw new UnknownOutcomeError(`no response from ${endpoint.url.text}: ${getErrorMessage(error)}`);
+      } finally {
+        outgoing.off("close", cancel);
       }
     }
     return undefined;
@@ -121,7 +127,7 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
     const { method = "" } = incoming;
     metrics.countReceived(method);
     const startedAt = performance.now();
-    const body = await readRequestBody(incoming);
+    const body = hasBody(incoming) ? await readRequestBody(incoming) : NO_BODY;
     if ("status" in body) {
       // Closing the connection avoids reading the rest of the body.
       outgoing.shouldKeepAlive = false;
@@ -130,11 +136,10 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
     }
     const available = cluster.endpoints.available(incoming.socket);
     const remote = formatRemoteAddress(incoming.socket);
-    const signal = createDisconnectSignal(outgoing);
     if (!body.isComplete) prepareStreaming(incoming, outgoing);
     let response: IncomingMessage | undefined;
     try {
-      response = await sendToAny(available, incoming, body, signal);
+      response = await sendToAny(available, incoming, body, outgoing);
     } catch (error) {
       if (!(error instanceof UnknownOutcomeError)) throw error;
       metrics.countDropped(method, "failed_getting_response");
@@ -147,7 +152,7 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
       // This function must return now, or it would keep the body for as long as a watch lasts.
       return relayResponse(response, outgoing, extra);
     }
-    if (signal.aborted) {
+    if (outgoing.destroyed) {
       info({ "remote-addr": remote }, "client closed request prematurely");
     } else {
       const isEmpty = available.length === 0;
@@ -167,15 +172,6 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
   };
 }
 
-/** This is a separate function, because its listener would otherwise keep the request's body until the response ends. */
-function createDisconnectSignal(outgoing: ServerResponse): AbortSignal {
-  const disconnect = new AbortController();
-  outgoing.once("close", () => {
-    if (!outgoing.writableFinished) disconnect.abort();
-  });
-  return disconnect.signal;
-}
-
 /** Charges a streamed body for the buffers that it may fill. */
 function prepareStreaming(incoming: IncomingMessage, outgoing: ServerResponse): void {
   // Discard what no member has read, so that the client can finish its request and read the response.
@@ -189,6 +185,10 @@ function prepareStreaming(incoming: IncomingMessage, outgoing: ServerResponse): 
 
 function proxyError(status: number, message: string): ApiResponse {
   return messageError(status, `httpproxy: ${message}`);
+}
+
+function hasBody({ headers }: IncomingMessage): boolean {
+  return headers["content-length"] !== undefined || headers["transfer-encoding"] !== undefined;
 }
 
 /** Returns the beginning of the body, or an error response if it cannot be read. */
@@ -225,29 +225,22 @@ function sendBody(
   return waitForResponse(request);
 }
 
-function buildOutbound(
-  incoming: IncomingMessage,
-  endpointHost: string,
-  body: RequestBody,
-  signal: AbortSignal,
-): Outbound {
+function buildOutbound(incoming: IncomingMessage, endpointHost: string, body: RequestBody): Outbound {
   const { method = "", url = "", rawHeaders, headers } = incoming;
   const target = parseTarget(url);
   const isAbsolute = target?.host !== undefined;
-  const hasBody = headers["content-length"] !== undefined || headers["transfer-encoding"] !== undefined;
   const bodyBytes = body.isComplete ? body.start.length : Number(headers["content-length"]) || "unknown";
   const passed = filterRequestHeaders({
     rawHeaders: isAbsolute ? ["Host", target.host ?? "", ...rawHeaders] : rawHeaders,
     clientAddress: incoming.socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/i, ""),
     endpointHost,
-    bodyBytes: hasBody ? bodyBytes : undefined,
+    bodyBytes: hasBody(incoming) ? bodyBytes : undefined,
     withheld: listCheckedHeaders(headers, target?.path ?? ""),
   });
   return {
     method,
     path: isAbsolute ? stripOrigin(url) : url,
     headers: passed,
-    signal,
   };
 }
 
@@ -273,6 +266,13 @@ async function relayResponse(
     // Node parses some headers that it then considers invalid to send.
     response.destroy();
     outgoing.destroy();
+    return;
+  }
+  // Most responses arrive in one piece, and can leave in one write.
+  if (response.complete) {
+    outgoing.end(response.read(response.readableLength) ?? undefined);
+    // The connection only returns to the pool once the response has emitted its end.
+    response.resume();
     return;
   }
   outgoing.flushHeaders();

@@ -84,12 +84,15 @@ export class Tunnels {
         return this.#refuse(client, Code.failedPrecondition, cluster.explain());
       if (performance.now() >= untilMs) return this.#refuse(client, Code.unavailable, cluster.explain());
       unread?.update();
-      const connection = await upstream.connect({
-        cluster,
-        candidates: cluster.endpoints.available(),
-        protocol: "h2",
-        onFailure: ({ url }, error) => this.#info({ url: url.text, error }, "failed to direct connection"),
-      });
+      const candidates = cluster.endpoints.available();
+      const connection =
+        upstream.takeSpare(cluster, candidates) ??
+        (await upstream.connect({
+          cluster,
+          candidates,
+          protocol: "h2",
+          onFailure: ({ url }, error) => this.#info({ url: url.text, error }, "failed to direct connection"),
+        }));
       if (connection !== undefined) {
         unread?.close();
         cluster.endpoints.assign(client, connection.endpoint);

@@ -13,6 +13,7 @@ import type { ClientTls } from "#net/pki/tls.ts";
 import { enforceDeadlines } from "#net/server/deadlines.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import type { OwnCluster } from "./own-cluster.ts";
+import { SpareConnections } from "./spare-connections.ts";
 
 /** The limit on idle connections to each member. */
 const IDLE_CONNECTIONS_MAX = 128;
@@ -52,6 +53,7 @@ export class Upstream {
   readonly #options: UpstreamOptions;
   /** The open connections, with their client URLs. */
   readonly #sockets = new Map<Socket, string>();
+  readonly #spares = new WeakMap<Endpoint, SpareConnections>();
 
   constructor(options: UpstreamOptions) {
     this.#options = options;
@@ -115,6 +117,19 @@ export class Upstream {
     return undefined;
   }
 
+  /** Returns an HTTP/2 connection to the first candidate that was opened and verified in advance, if there is one. */
+  takeSpare(cluster: ProxiedCluster, [endpoint]: readonly Endpoint[]): Connection | undefined {
+    if (endpoint === undefined || endpoint.problem !== undefined) return undefined;
+    const spares = this.#spares.getOrInsertComputed(
+      endpoint,
+      () => new SpareConnections((count) => this.#openSpares(endpoint, count, cluster)),
+    );
+    const socket = spares.take();
+    if (socket === undefined) return undefined;
+    cluster.endpoints.prefer(endpoint);
+    return { endpoint, socket };
+  }
+
   /** Call it when a connection has broken, because the idle ones to that member have probably broken too. */
   closeIdle({ text }: DialTarget): void {
     for (const socket of this.#pool.freeSockets[text] ?? []) socket.destroy();
@@ -144,24 +159,45 @@ export class Upstream {
   }
 
   async #open(endpoint: Endpoint, protocol: string, cluster: ProxiedCluster): Promise<Socket> {
-    const { tls, dialTimeoutMs, writeTimeoutMs: writeMs, readTimeoutMs: readMs } = this.#options;
-    const socket = await dial(endpoint.url, {
+    const { writeTimeoutMs: writeMs, readTimeoutMs: readMs } = this.#options;
+    const socket = await this.#dial(endpoint, protocol);
+    await verifyOrClose([socket], endpoint, cluster);
+    if (socket.destroyed) throw socket.errored ?? new Error("the member has closed the connection");
+    // Like Go, apply the read deadline to idle connections as well.
+    if (protocol !== "h2") enforceDeadlines(socket, { writeMs, readMs, reading: () => true });
+    return socket;
+  }
+
+  async #openSpares(endpoint: Endpoint, count: number, cluster: ProxiedCluster): Promise<readonly Socket[]> {
+    const dialed = await Promise.allSettled(Array.from({ length: count }, () => this.#dial(endpoint, "h2")));
+    const sockets = dialed.flatMap((each) => (each.status === "fulfilled" ? each.value : []));
+    await verifyOrClose(sockets, endpoint, cluster);
+    return sockets;
+  }
+
+  async #dial({ url }: Endpoint, protocol: string): Promise<Socket> {
+    const { tls, dialTimeoutMs } = this.#options;
+    const socket = await dial(url, {
       tls: () => ({ ...tls.options(), ALPNProtocols: [protocol] }),
       resolver: lastingResolver,
       dialTimeoutMs,
       handshakeTimeoutMs: HANDSHAKE_MS,
     });
-    this.#sockets.set(socket, endpoint.url.text);
-    socket.on("error", () => socket.destroy()).once("close", () => this.#sockets.delete(socket));
-    try {
-      await cluster.verify(endpoint);
-      if (socket.destroyed) throw socket.errored ?? new Error("the member has closed the connection");
-    } catch (error) {
-      socket.destroy();
-      throw error;
-    }
-    // Like Go, apply the read deadline to idle connections as well.
-    if (protocol !== "h2") enforceDeadlines(socket, { writeMs, readMs, reading: () => true });
-    return socket;
+    this.#sockets.set(socket, url.text);
+    return socket.on("error", () => socket.destroy()).once("close", () => this.#sockets.delete(socket));
+  }
+}
+
+/** Verifies the member behind established connections. @throws The error of `verify`, after closing them. */
+async function verifyOrClose(
+  sockets: readonly Socket[],
+  endpoint: Endpoint,
+  cluster: ProxiedCluster,
+): Promise<void> {
+  try {
+    await cluster.verify(endpoint);
+  } catch (error) {
+    for (const socket of sockets) socket.destroy();
+    throw error;
   }
 }

@@ -474,3 +474,14 @@ describe("the proxy, given a request body,", () => {
     expect([member.seen.map(({ body }) => body), proxy.failed]).toEqual([["xxx"], []]);
   });
 });
+
+test.for([0, 1, 300, 200_000])(
+  "the proxy reuses its connection after a response of %i bytes",
+  async (bytes) => {
+    const body = "x".repeat(bytes);
+    const member = await openMember((_, outgoing) => outgoing.end(body));
+    const { url } = await openProxy([member.url]);
+    for (let count = 0; count < 3; count++) expect(await (await fetch(url)).text()).toBe(body);
+    expect(member.sockets.size).toBe(1);
+  },
+);
