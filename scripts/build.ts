@@ -4,9 +4,10 @@
  */
 import { globSync, rmSync, writeFileSync } from "node:fs";
 import { join, parse } from "node:path";
-import { type BuildOptions, build } from "rolldown";
+import { type BuildOptions, build, type CodeSplittingGroup } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
 import { formatLicenses } from "./licenses.ts";
+import { groupByCommands, loadBuiltinsLazily } from "./quick-start.ts";
 import { root } from "./tools.ts";
 
 const OUTPUT = join(root, "dist");
@@ -17,6 +18,19 @@ const API = "src/index.ts";
 const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 /** All bundles share the error classes, so that `instanceof` works across them. */
 const ERRORS = "src/lib/errors.ts";
+/** They also share the switch that makes messages name flags instead of the API's options. */
+const SETTING_NAME = "src/lib/flags/setting-name.ts";
+/** The commands that scripts call in loops, each with the modules that it loads on demand in its usual run. */
+const QUICK_COMMANDS = {
+  ctl: [
+    "src/cli/commands/ctl.ts",
+    "src/cli/ctl/commands/{get,put,del}.ts",
+    "src/cli/ctl/connection/client-options.ts",
+    "src/etcd-api/client/grpc-client.ts",
+  ],
+  new: ["src/cli/commands/new.ts"],
+  doctor: ["src/cli/commands/doctor.ts"],
+};
 /** All bundles share one copy of the S3 library. */
 const S3 = "src/backup/s3/s3-destination.ts";
 /**
@@ -67,20 +81,25 @@ function bundle(input: string, shared: readonly string[] = []): BuildOptions {
     // Prefer a library's ES modules, because only with those can the bundler leave out the parts that we never use.
     resolve: { alias: UNUSED_MODULES, mainFields: ["module", "main"] },
     makeAbsoluteExternalsRelative: false,
+    plugins: input === API ? [] : [loadBuiltinsLazily()],
     output: {
       // The output is flat, because a thread's file must be next to the file that starts it.
       dir: OUTPUT,
       paths,
-      // A server loads one file at start-up.
-      codeSplitting: {
-        groups: SERVERS.includes(input) ? [{ name: parse(input).name, tags: ["$initial"] }] : [],
-      },
+      codeSplitting: { groups: listGroups(input) },
       comments: false,
       // V8 keeps the source in memory, and uses two bytes for every character as soon as a single character needs them.
       charset: "ascii",
       sourcemap: true,
     },
   };
+}
+
+/** Returns the rules that put modules into one file, although the bundler would split them. */
+function listGroups(input: string): CodeSplittingGroup[] {
+  if (input === MAIN) return [groupByCommands("src/cli/run.ts", QUICK_COMMANDS)];
+  // A server loads one file at start-up. A node then adds the code of a member, unless it is a proxy.
+  return SERVERS.includes(input) ? [{ name: parse(input).name, tags: ["$initial"] }] : [];
 }
 
 /** The API runs under the importing program's Node, which in a clone may be as old as 18. */
@@ -108,7 +127,7 @@ const certificateLibraries: BuildOptions = {
   ...bundle(MAIN),
   input: Object.fromEntries(CERTIFICATE_LIBRARIES.map((name) => [parse(name).name, name])),
   external: [],
-  output: { ...bundle(MAIN).output, minify: true },
+  output: { ...bundle(MAIN).output, codeSplitting: true, minify: true },
 };
 
 /** Oxc needs no type checker, so it is fast. In return, the files with public types must annotate their exports. */
@@ -126,9 +145,15 @@ const declarations: BuildOptions = {
 rmSync(OUTPUT, { recursive: true, force: true });
 const bundles = await build([
   // The agent and its jobs share most of their code with the commands, and copies of it would add megabytes to the packages.
-  { ...bundle(MAIN, [ERRORS, S3, ...SERVERS]), input: [MAIN, JOB] },
-  ...SERVERS.map((server) => bundle(server, [ERRORS, S3])),
-  ...[ERRORS, RELAY, CHECK, ...THREADS].map((file) => bundle(file)),
+  {
+    ...bundle(MAIN, [ERRORS, SETTING_NAME, S3, ...SERVERS]),
+    input: [MAIN, JOB],
+    // `groupByCommands` needs the first setting, and does on purpose what the second one warns of.
+    preserveEntrySignatures: "allow-extension",
+    checks: { ineffectiveDynamicImport: false },
+  },
+  ...SERVERS.map((server) => bundle(server, [ERRORS, SETTING_NAME, S3])),
+  ...[ERRORS, SETTING_NAME, RELAY, CHECK, ...THREADS].map((file) => bundle(file)),
   s3,
   certificateLibraries,
   api,

@@ -12,10 +12,14 @@ try {
   // Only Linux has this file.
 }
 
-// The compile cache is kept inside the installation, because other users could plant code in a shared folder.
-// `bin/quorate` sets the variable for this file only, and child processes must not inherit it.
+// `bin/quorate` sets these variables for this file only, and child processes must not inherit them.
 delete process.env["NODE_COMPILE_CACHE"];
-enableCompileCache(join(import.meta.dirname, "../.cache/compile"));
+delete process.env["NODE_COMPILE_CACHE_PORTABLE"];
+// Whoever can write to the compile cache can plant code. So it is kept inside the installation, and only the owner may
+// write to its folders. A portable cache is the same for all users, so a service can read the one that root has filled.
+const umask = process.umask(0o022);
+enableCompileCache({ directory: join(import.meta.dirname, "../.cache/compile"), portable: true });
+process.umask(umask);
 const { runCli } = await import("./cli/run.ts");
 
 useFlagNames();

@@ -41,7 +41,8 @@ export function locateSibling(callerUrl: string, name: string): URL {
 export function withCompileCache(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   // getCompileCacheDir returns the subfolder for this version of Node, so we pass its parent.
   const compiled = getCompileCacheDir();
-  return compiled === undefined ? env : { ...env, NODE_COMPILE_CACHE: dirname(compiled) };
+  if (compiled === undefined) return env;
+  return { ...env, NODE_COMPILE_CACHE: dirname(compiled), NODE_COMPILE_CACHE_PORTABLE: "1" };
 }
 
 function identifyOwnFile(): string | undefined {

@@ -26,7 +26,7 @@ import { type ClusterSource, createSrvLookup } from "#node/bootstrap/cluster-sou
 import type { StopReason } from "#node/member/engine.ts";
 import { createEarlyLogger, createNodeLogger } from "#node/node-log.ts";
 import { startProxy } from "#node/proxy/start.ts";
-import { type StartedMember, startMember } from "#node/start.ts";
+import type { StartedMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
 import { type Command, printHelp } from "../support/command.ts";
 import { formatManual } from "../support/manual.ts";
@@ -178,6 +178,8 @@ async function start(config: NodeConfig, log: Logger, signal: AbortSignal): Prom
   if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
     return startAsProxy(config, {}, log, signal);
   }
+  // A proxy needs none of this code. A member loads it before its bootstrap, during which quorate may be upgraded.
+  const { startMember } = await import("#node/start.ts");
   const member = await startMember(config, log, signal);
   if (!("peerUrls" in member)) return member;
   if (kind === "member") {

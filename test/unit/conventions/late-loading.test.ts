@@ -12,6 +12,7 @@ const AT_START = [
   "src/agent/entrance.ts",
   "src/cli/support/load-agent.ts",
   "src/agent/api/port-tls.ts",
+  "src/cli/commands/node.ts",
   "src/cli/run.ts",
   "src/discovery/registry/sqlite/migrations.ts",
   "src/discovery/registry/open-registry.ts",
