@@ -44,7 +44,7 @@ test.for([true, false])(
     const member = await openMember(() => undefined);
     const { upstream, endpoints } = await openProxy([member.url]);
     const answer = Promise.withResolvers<void>();
-    const verify = vi.fn(() => answer.promise);
+    const verify = vi.fn<() => Promise<void>>(() => answer.promise);
     const cluster = { endpoints, verify, explain: () => ({ problem: "" }) };
     const take = () => upstream.takeSpare(cluster, endpoints.all);
     for (let count = 0; count < 8; count++) take();
@@ -55,9 +55,10 @@ test.for([true, false])(
     if (passes) answer.resolve();
     else answer.reject(new Error("stray"));
     await new Promise(setImmediate);
-    if (!passes) await expect.poll(() => member.sockets.size).toBe(0);
     expect(take() !== undefined).toBe(passes);
     must(endpoints.all[0], () => "no endpoint").mismatch = "stray";
     expect(take()).toBeUndefined();
+    // Only the connection that was taken stays open.
+    await expect.poll(() => member.sockets.size).toBe(passes ? 1 : 0);
   },
 );
