@@ -67,7 +67,7 @@ test("a package installs in an empty folder, serves under Node 26, and runs the 
   expect(await lab.run(join(home, "bin/quorate"), ["version"], { env: withNode(TOO_OLD) })).toMatchObject({
     code: 1,
     output: expect.stringMatching(
-      /^quorate needs Node 26 or newer .* found v12\S+ install a newer .*\n$/,
+      /^quorate needs Node 26 or newer, and found v12\S+ install a newer .*\n$/,
     ) as string,
   });
 
