@@ -77,7 +77,7 @@ export class DnsCache {
     this.#put(key, { scope, generation, expiresAt, answer, parts: undefined }, size);
   }
 
-  /** @param key Any text that ends in a letter, so that it differs from the keys of answers. */
+  /** @param key Any text that ends in an ASCII letter, so that it differs from the keys of answers. */
   findRecords(key: string): readonly ZonePart[] | undefined {
     return this.#find(key)?.parts;
   }
@@ -132,11 +132,12 @@ export class DnsCache {
   }
 }
 
-/** Returns the encoded name in lower case, followed by the type's number. */
+/** Returns the encoded name in lower case, followed by the type's two bytes if we know the type. */
 function toAnswerKey(message: Buffer, { questionEnd, type }: QueryHead): string {
-  // The lengths of labels are below 64, so they are not letters.
-  const name = message.toString("latin1", DNS_HEADER_BYTES, questionEnd - 4).toLowerCase();
-  return name + (KNOWN_TYPES.has(type) ? type : 0);
+  // The lengths of labels are below 64, so they are not letters, and the case of no known type's bytes changes.
+  return message
+    .toString("latin1", DNS_HEADER_BYTES, questionEnd - (KNOWN_TYPES.has(type) ? 2 : 4))
+    .toLowerCase();
 }
 
 function measurePart({ names, records }: ZonePart): number {

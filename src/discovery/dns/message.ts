@@ -29,7 +29,7 @@ const SECTIONS: readonly Section[] = ["answer", "authority", "additional"];
 const FIRST_BYTES = 1024;
 const POINTER = 0xc000;
 /** A pointer has 14 bits (RFC 1035 §4.1.4). */
-const POINTER_REACH = 0x4000;
+export const POINTER_REACH = 0x4000;
 const TXT_STRING_BYTES_MAX = 255;
 /** The size of a record without data whose owner is the root. */
 const ROOT_RECORD_BYTES = 11;

@@ -15,7 +15,7 @@ import type { PublishedCluster, RRset } from "../rules/dns/dns-records.ts";
 import { hasOnlyHostLabels, isHashedLabel, plainLabelToToken } from "../rules/dns/domain-name.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { LiveTokens } from "../service/live-tokens.ts";
-import { MessageWriter } from "./message.ts";
+import { MessageWriter, POINTER_REACH } from "./message.ts";
 import { CLASS, FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, TYPE } from "./protocol.ts";
 import { type DnsQuery, readQuery } from "./query.ts";
 import { buildEmptyReply, writeOpt } from "./reply.ts";
@@ -104,8 +104,10 @@ export class ZoneTransfers {
       };
       for (const part of parts) {
         for await (const sets of part) {
+          // Names beyond a pointer's reach cannot be referred to, so a fuller message would repeat them.
+          const isDue = writer.length >= POINTER_REACH || performance.now() - sentAt > MESSAGE_MS_MAX;
           // The first message needs two records, from which the secondary tells the type of the transfer.
-          if (records > 1 && performance.now() - sentAt > MESSAGE_MS_MAX) yield finish();
+          if (records > 1 && isDue) yield finish();
           for (const set of sets) {
             records += set.data.length;
             if (writer.add("answer", set)) continue;
