@@ -18,7 +18,7 @@ import { describeLifetime } from "../rules/lifetime.ts";
 import type { Caller, RegisterRequest } from "../rules/requests.ts";
 import { checkNotSigned } from "../rules/signed/signed-only.ts";
 import { rejectMissingToken, requireOpen } from "../rules/token-state.ts";
-import { NO_DNS_NAME } from "../rules/warnings.ts";
+import { listTokenWarnings, NO_DNS_NAME } from "../rules/warnings.ts";
 import type { TokenLookup } from "../service/live-tokens.ts";
 import { listUnstartedWarnings, registerOrAdvise } from "../service/unstarted-founders.ts";
 import type { BrowserPages } from "./browser/pages.ts";
@@ -217,13 +217,13 @@ export async function putMember(services: HttpServices, c: HttpContext, id: stri
     publicUrl: urls.publicUrl,
   };
   const registration = await registerOrAdvise(services, request, c.get("slot"), c.req.raw.signal);
-  const { member, role, created, index, warnings } = registration;
+  const { cluster, member, role, created, index } = registration;
   metrics.countRegistration(role, created);
   return v2Response(
     201,
     formatEventBody("create", memberNode(token, member)),
     index,
-    buildWarningHeader(warnings),
+    buildWarningHeader(listTokenWarnings(discovery.rules, cluster)),
   );
 }
 

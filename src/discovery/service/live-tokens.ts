@@ -84,12 +84,13 @@ export class LiveTokens {
     const found = await this.find(token);
     if (found.type !== "live" || slot.takeTurn()) return found;
     // Thousands of waiting requests could each keep their own copy of a large cluster, so it is read again instead.
-    if (estimateBytes(found.cluster) > KEPT_BYTES_MAX) return this.#findAgainInTurn(token, slot);
+    if (estimateBytes(found.cluster) > KEPT_BYTES_MAX) return this.findAgainInTurn(token, slot);
     await slot.nextTurn();
     return found;
   }
 
-  async #findAgainInTurn(token: Token, slot: Slot): Promise<TokenLookup> {
+  /** Waits for the request's turn, and reads a token that an earlier `find` has brought up to date. */
+  async findAgainInTurn(token: Token, slot: Slot): Promise<TokenLookup> {
     await slot.nextTurn();
     return this.find(token, "watched");
   }

@@ -80,10 +80,10 @@ export class RegistryKv {
     const { discovery } = this.#services;
     if (isSignedToken(token)) return { type: "unknown", index: discovery.tokens.baseIndex };
     if (isSingle) return discovery.tokens.find(token);
-    // The first read brings this front end up to date. Its result is dropped, because thousands of waiting calls could
-    // each keep their own copy of a large cluster.
-    await discovery.tokens.find(token).then(() => slot.nextTurn());
-    return discovery.tokens.find(token, "watched");
+    // A call that has to wait drops the result, because thousands of them could each keep their own copy of a large cluster.
+    return discovery.tokens
+      .find(token)
+      .then((found) => (slot.takeTurn() ? found : discovery.tokens.findAgainInTurn(token, slot)));
   }
 
   async put(request: PutRequest, call: ServerCall, slot: Slot): Promise<Uint8Array> {

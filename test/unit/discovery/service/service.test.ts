@@ -714,12 +714,6 @@ describe("DNS data:", () => {
   });
 });
 
-test("a registration's result includes the token's warnings", async () => {
-  const { discovery } = await setUp();
-  const { token } = await create(discovery, 2);
-  expect((await joinAs(discovery, token, 1)).warnings).toEqual([expect.stringContaining("even size")]);
-});
-
 describe("closing the service", () => {
   test("finishes requests in flight, ends long polls as quiet, and rejects new requests", async () => {
     const { discovery, store, folder } = await setUp();

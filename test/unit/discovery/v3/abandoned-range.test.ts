@@ -4,6 +4,7 @@ import { RegistryKv } from "#discovery/v3/kv.ts";
 import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import { KV } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
+import { Slot } from "#lib/limits/fair-slots.ts";
 import { Lane } from "#lib/limits/scheduler.ts";
 import { message } from "#test/unit/etcd-api/server/support/frames.ts";
 import { openClient } from "../http/http2-client.ts";
@@ -15,6 +16,7 @@ test("a range stops waiting for its turn when its connection closes", async () =
   const range = vi.spyOn(RegistryKv.prototype, "range");
   // The request is read at once, but its next turn never comes.
   vi.spyOn(Lane.prototype, "takeTurn").mockReturnValue(true);
+  vi.spyOn(Slot.prototype, "takeTurn").mockReturnValue(false);
   const runLater = vi.spyOn(Lane.prototype, "runLater").mockReturnValue();
 
   const client = openClient(url);
