@@ -17,7 +17,15 @@ function newFolder(): string {
 
 const open = (folder: string): SqliteBackend => new SqliteBackend({ folder, generation: 1 });
 
-describeBackendContract("SQLite", () => Promise.resolve({ backend: open(newFolder()) }));
+describeBackendContract("SQLite", () => {
+  const folder = newFolder();
+  const backend = open(folder);
+  const again = async (): Promise<SqliteBackend> => {
+    await backend.close();
+    return new SqliteBackend({ folder, generation: 1 });
+  };
+  return Promise.resolve({ backend, again });
+});
 
 /** Returns a function that counts the threads started since this call. */
 function countThreads(): () => Promise<number> {
