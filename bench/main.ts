@@ -133,6 +133,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const data = resolve(values.data);
   mkdirSync(data, { recursive: true });
   const processes = new Processes(values.pin);
+  const unpinned = new Processes(false);
   const run: Run = {
     processes,
     folder: mkdtempSync(join(data, "run-")),
@@ -166,7 +167,7 @@ async function main(argv: readonly string[]): Promise<number> {
       reports.push({ comparisons: [], missing: [`${name}: ${load} is not installed`] });
       continue;
     }
-    const own = needsAllCores === true ? { ...run, processes: new Processes(false) } : run;
+    const own = needsAllCores === true ? { ...run, processes: unpinned } : run;
     try {
       const report = await measure(own);
       reports.push(report);

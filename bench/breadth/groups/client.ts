@@ -8,6 +8,7 @@ import { createServerFolder } from "#bench/run.ts";
 import { importApi } from "#bench/servers/checkout.ts";
 import { startQuorate } from "#bench/servers/quorate.ts";
 import { computeMemberId, MEMBERS } from "#bench/zone.ts";
+import { PAGE_TOKENS_MAX } from "#discovery-api/messages/admin-api.ts";
 import type { DiscoveryClient } from "#index";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createPeer, listOurs, prepare } from "../contenders.ts";
@@ -106,8 +107,21 @@ function createFetchClient(serviceUrl: string, key: string): Client {
     },
     list: async (limit) => {
       const headers = { authorization: `Bearer ${key}` };
-      return (await read<{ tokens: unknown[] }>(`${serviceUrl}/admin/tokens?limit=${limit}`, { headers }))
-        .tokens.length;
+      let count = 0;
+      let cursor: string | undefined;
+      do {
+        const query = new URLSearchParams({
+          limit: String(Math.min(PAGE_TOKENS_MAX, limit - count)),
+          ...(cursor && { cursor }),
+        });
+        const page = await read<{ tokens: unknown[]; next?: string }>(
+          `${serviceUrl}/admin/tokens?${query.toString()}`,
+          { headers },
+        );
+        count += page.tokens.length;
+        cursor = page.next;
+      } while (cursor && count < limit);
+      return count;
     },
   };
 }
