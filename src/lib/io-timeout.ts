@@ -2,7 +2,7 @@
  * A timeout for waiting on another machine, which does not expire just because this process was paused. A plain timer
  * would, because after a pause Node runs overdue timers before it reads the input that has arrived in the meantime.
  */
-import { clampTimerMs } from "./timer-ms.ts";
+import { clampTimerMs } from "./time/timer-ms.ts";
 
 /** The time is counted in this many steps. A pause of any length uses up only one of them. */
 const STEPS = 4;

@@ -1,6 +1,7 @@
 /** Configuration changes as entries of the log. Pure. */
+
+import { decodeConfChangeV1, decodeConfChangeV2, encodeConfChange } from "./codecs/conf-codec.ts";
 import type { ConfChange } from "./conf.ts";
-import { decodeConfChangeV1, decodeConfChangeV2, encodeConfChange } from "./conf-codec.ts";
 import { type Entry, EntryType, proposal } from "./message.ts";
 
 /** The entry that proposes a change. */

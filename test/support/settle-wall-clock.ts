@@ -1,6 +1,6 @@
 /** Keeps a test that fakes the time from affecting later tests through `wallClock`, which the whole process shares. */
 import { vi } from "vitest";
-import { wallClock } from "#lib/wall-clock.ts";
+import { wallClock } from "#lib/time/wall-clock.ts";
 
 const YEAR_MS = 365 * 86_400_000;
 

@@ -7,8 +7,8 @@
 import { toNumericId } from "#etcd-api/proto/member-id.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
+import { encodeMessage } from "#raft/codecs/raftpb.ts";
 import { MessageType, raftMessage } from "#raft/message.ts";
-import { encodeMessage } from "#raft/raftpb.ts";
 import type { MemberIds } from "../rules/machine-status.ts";
 import { openPeerPort } from "./member-status.ts";
 import { createPeerHeaders } from "./relay-messages.ts";

@@ -3,10 +3,10 @@
 import { compareNames } from "#discovery-api/signed/members.ts";
 import type { Report } from "#discovery-api/signed/messages.ts";
 import { SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
-import { formatTime } from "#lib/format-time.ts";
 import { plural } from "#lib/plural.ts";
-import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { formatTime } from "#lib/time/format-time.ts";
+import { formatRoughDuration } from "#lib/time/rough-duration.ts";
 import { getReach } from "../rules/backups/pieces.ts";
 import {
   describeChange,

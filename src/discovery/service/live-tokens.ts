@@ -2,9 +2,9 @@
 
 import type { Logger } from "pino";
 import { EnvironmentError } from "#lib/errors.ts";
-import { ExpiryClock, type ExpiryClockOptions } from "#lib/expiry-clock.ts";
 import { FairSlots, type Slot } from "#lib/limits/fair-slots.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
+import { ExpiryClock, type ExpiryClockOptions } from "#lib/time/expiry-clock.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { RegistryVersion } from "../registry/journal.ts";
 import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";

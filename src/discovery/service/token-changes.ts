@@ -3,7 +3,7 @@
  * outcome, and logs it or the refusal. Every result, even a refusal, waits until the state it was based on is durable.
  */
 import { RefusedError } from "#lib/errors.ts";
-import type { ExpiryClock } from "#lib/expiry-clock.ts";
+import type { ExpiryClock } from "#lib/time/expiry-clock.ts";
 import type { Decision, Registry, Updated } from "../registry/registry.ts";
 import type { Token, TokenCluster, TokenRecord } from "../rules/cluster.ts";
 import { formatRefusal, toRefusedRegistration } from "../rules/registration/refused-registrations.ts";

@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CHECK_TOKEN } from "#discovery-api/messages/boot-advice.ts";
 import type { PutRequest, RangeRequest } from "#etcd-api/proto/gen/rpc_pb.ts";
-import { encodeKeyValue, encodePutResult } from "#etcd-api/proto/kv-encoders.ts";
+import { encodeKeyValue, encodePutResult } from "#etcd-api/proto/kv/kv-encoders.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerCall } from "#etcd-api/server/service.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";

@@ -7,7 +7,7 @@ import {
   RangeRequest_SortTarget,
   type ResponseHeader,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
-import { encodeKeyValue, encodeRangeResult } from "#etcd-api/proto/kv-encoders.ts";
+import { encodeKeyValue, encodeRangeResult } from "#etcd-api/proto/kv/kv-encoders.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { toV3KeyValue, type V3Pair } from "./keys.ts";
 

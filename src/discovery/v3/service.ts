@@ -11,7 +11,7 @@ import {
   type WatchResponse,
   WatchResponseSchema,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
-import { decodePutRequest, decodeRangeRequest } from "#etcd-api/proto/kv-decoders.ts";
+import { decodePutRequest, decodeRangeRequest } from "#etcd-api/proto/kv/kv-decoders.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { getMethodPath, type RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import { Reader } from "#etcd-api/proto/wire.ts";

@@ -10,7 +10,7 @@ import type { ConnectionOptions } from "node:tls";
 import { must } from "#lib/assert.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
-import { clampTimerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/time/timer-ms.ts";
 import { chooseProxyLikeGo } from "#net/client/choose-proxy.ts";
 import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
 import { dial } from "#net/client/dial.ts";

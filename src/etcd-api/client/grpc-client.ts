@@ -6,7 +6,7 @@
 import { setMaxListeners } from "node:events";
 import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { getErrorMessage } from "#lib/errors.ts";
-import { clampTimerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/time/timer-ms.ts";
 import { encodeMessage } from "../proto/codec.ts";
 import { Auth } from "../proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { clampTimerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/time/timer-ms.ts";
 import { toNumber } from "../proto/codec.ts";
 import { Lease } from "../proto/gen/rpc_pb.ts";
 import { RpcError } from "../proto/rpc-error.ts";

@@ -9,7 +9,7 @@
 
 import { decodeMessage, getFieldsByNumber } from "./codec.ts";
 import { type InternalRaftRequest, InternalRaftRequestSchema } from "./gen/raft_internal_pb.ts";
-import { decodeKvEntry } from "./kv-decoders.ts";
+import { decodeKvEntry } from "./kv/kv-decoders.ts";
 import type { Request } from "./request.ts";
 import { decodeRequest } from "./request-codec.ts";
 import { Reader } from "./wire.ts";

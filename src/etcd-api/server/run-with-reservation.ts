@@ -1,7 +1,7 @@
 /** Delays work until the client of a call has room for its response. */
 
 import type { Reservation } from "#lib/limits/reservation.ts";
-import { runScheduled } from "#lib/run-scheduled.ts";
+import { runScheduled } from "#lib/time/run-scheduled.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 
 /** The part of a `ServerCall` that is needed to wait for memory. */

@@ -1,7 +1,7 @@
 /** The part of `NodeConfig` for the v3 API and its keyspace. Pure. */
 
 import { parseGoDuration } from "#lib/go/duration.ts";
-import { clampTimerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/time/timer-ms.ts";
 import type { Features } from "./feature-gates.ts";
 import type { NodeSettings } from "./node-flags.ts";
 

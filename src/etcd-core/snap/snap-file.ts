@@ -7,8 +7,8 @@ import { decodeMessage, toExactNumber } from "#etcd-api/proto/codec.ts";
 import { SnapFileSchema } from "#etcd-api/proto/gen/disk_pb.ts";
 import { Writer } from "#etcd-api/proto/wire.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { decodeSnapshot, encodeSnapshot } from "#raft/codecs/state-codec.ts";
 import type { Snapshot } from "#raft/message.ts";
-import { decodeSnapshot, encodeSnapshot } from "#raft/state-codec.ts";
 
 /** Encodes the file in two parts, which avoids another copy of a large snapshot. */
 export function encodeSnapFile(snapshot: Snapshot): readonly [head: Uint8Array, data: Uint8Array] {

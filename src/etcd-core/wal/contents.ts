@@ -3,9 +3,9 @@
 import { decodeMetadata, type Metadata } from "#etcd-api/proto/metadata.ts";
 import { Slab } from "#etcd-api/proto/slab.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { decodeEntry } from "#raft/codecs/raftpb.ts";
+import { decodeHardState } from "#raft/codecs/state-codec.ts";
 import { EMPTY_HARD_STATE, type Entry, type HardState } from "#raft/message.ts";
-import { decodeEntry } from "#raft/raftpb.ts";
-import { decodeHardState } from "#raft/state-codec.ts";
 import type { SnapshotMark, WalContents } from "./interfaces.ts";
 import { type LocatedRecord, type LogEnd, listSegments, readRecords, selectSegments } from "./log-reader.ts";
 import { decodeMark, RecordType } from "./record.ts";

@@ -8,11 +8,11 @@ import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
+import { decodeEntry } from "#raft/codecs/raftpb.ts";
+import { decodeHardState } from "#raft/codecs/state-codec.ts";
 import { type ConfChange, describeConfig } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import { decodeEntry } from "#raft/raftpb.ts";
-import { decodeHardState } from "#raft/state-codec.ts";
 import { decodeMark, RecordType, type WalRecord } from "./record.ts";
 
 export const ENTRY_KINDS = ["conf", "empty", "v2", "v3", "unreadable"] as const;

@@ -2,9 +2,9 @@
 import { crc32c } from "@node-rs/crc32";
 import { Writer } from "#etcd-api/proto/wire.ts";
 import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
+import { writeEntry } from "#raft/codecs/raftpb.ts";
+import { encodeHardState } from "#raft/codecs/state-codec.ts";
 import type { Entry, HardState } from "#raft/message.ts";
-import { writeEntry } from "#raft/raftpb.ts";
-import { encodeHardState } from "#raft/state-codec.ts";
 import { computePadding, WAL_FRAME_HEAD_BYTES, writeFrameHead } from "./frame.ts";
 import type { SnapshotMark } from "./interfaces.ts";
 import { encodeMark, RecordType } from "./record.ts";

@@ -3,7 +3,7 @@
 import { decodeMessage, encodeMessage, toExactNumber } from "#etcd-api/proto/codec.ts";
 import { SnapshotMarkSchema, WalRecordSchema } from "#etcd-api/proto/gen/disk_pb.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { toConfState, toConfStateMessage } from "#raft/state-codec.ts";
+import { toConfState, toConfStateMessage } from "#raft/codecs/state-codec.ts";
 import type { SnapshotMark } from "./interfaces.ts";
 
 /** Wire numbers of a record's type (etcd `wal.go`). */

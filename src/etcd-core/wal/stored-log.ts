@@ -4,8 +4,8 @@
  */
 
 import type { LogPosition } from "#etcd-api/peers/log-position.ts";
+import { decodeEntry } from "#raft/codecs/raftpb.ts";
 import { EMPTY_HARD_STATE, type Entry } from "#raft/message.ts";
-import { decodeEntry } from "#raft/raftpb.ts";
 import { decodeNextState, decodeRecordData } from "./contents.ts";
 import { type LocatedRecord, listSegments, readRecords, selectSegments } from "./log-reader.ts";
 import { decodeMark, RecordType } from "./record.ts";

@@ -25,7 +25,7 @@ import { concatInSteps } from "#lib/limits/steps.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
-import { wallClock } from "#lib/wall-clock.ts";
+import { wallClock } from "#lib/time/wall-clock.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import type { V3Node } from "../api/v3/v3-node.ts";

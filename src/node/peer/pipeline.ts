@@ -8,8 +8,8 @@ import { getErrorCode } from "#lib/errors.ts";
 import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
 import type { DialTarget } from "#net/client/dial-target.ts";
 import { waitForResponse } from "#net/client/http-request.ts";
+import { encodeMessage } from "#raft/codecs/raftpb.ts";
 import { type Message, MessageType } from "#raft/message.ts";
-import { encodeMessage } from "#raft/raftpb.ts";
 import { type PeerLink } from "./peer-link.ts";
 
 const CONCURRENT_POSTS_MAX = 4;

@@ -10,8 +10,8 @@ import type { ConnectTls, DialOptions } from "#net/client/dial.ts";
 import { type DialTarget } from "#net/client/dial-target.ts";
 import { HandshakeAllowance } from "#net/client/handshake-allowance.ts";
 import { ConnectionPool, limitSilence, startRequest } from "#net/client/http-request.ts";
+import { messageSize } from "#raft/codecs/raftpb.ts";
 import { isLocalThread, type Message, MessageType, NONE } from "#raft/message.ts";
-import { messageSize } from "#raft/raftpb.ts";
 import type { PeerSink, PeerTransportOptions } from "./interfaces.ts";
 import type { PeerStats } from "./stats.ts";
 

@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import type { Logger } from "pino";
 import type { Member } from "#etcd-api/peers/member.ts";
 import type { Problem } from "#lib/errors.ts";
-import { clampTimerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/time/timer-ms.ts";
 import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
 import { type DialTarget, parseDialTarget } from "#net/client/dial-target.ts";
 import { PeerUnreachableError } from "#net/client/http-client.ts";

@@ -6,7 +6,7 @@ import {
   InternalRaftRequestSchema,
   type RequestHeader,
 } from "#etcd-api/proto/gen/raft_internal_pb.ts";
-import { encodeEntry } from "#etcd-api/proto/kv-encoders.ts";
+import { encodeEntry } from "#etcd-api/proto/kv/kv-encoders.ts";
 import type { Request } from "#etcd-api/proto/request.ts";
 import { encodeRequest } from "#etcd-api/proto/request-codec.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";

@@ -13,8 +13,8 @@ import { getHashKv } from "#node/peer/hash-http.ts";
 import { MessageDecoder } from "#node/peer/streams/message-stream.ts";
 import { MsgAppDecoder } from "#node/peer/streams/msgapp-stream.ts";
 import type { StreamDecoder } from "#node/peer/streams/stream-codec.ts";
+import { encodeMessage } from "#raft/codecs/raftpb.ts";
 import type { Message } from "#raft/message.ts";
-import { encodeMessage } from "#raft/raftpb.ts";
 import { failIfBootstrapped, Lab, type MemberSlot, waitUntil, write } from "./member/running.ts";
 
 let lab: Lab;

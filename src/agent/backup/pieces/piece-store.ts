@@ -33,8 +33,8 @@ import {
 import type { Chunks, Destination } from "#backup/destination.ts";
 import type { PrunedBackups } from "#backup/retention.ts";
 import { getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
-import { formatTime } from "#lib/format-time.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
+import { formatTime } from "#lib/time/format-time.ts";
 import { truncate } from "#lib/truncate.ts";
 import {
   formatPieceName,

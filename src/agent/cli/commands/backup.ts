@@ -36,10 +36,10 @@ import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { getErrorMessage, hasCode, RefusedError, UsageError } from "#lib/errors.ts";
 import { toTemporaryPath } from "#lib/files/write-file.ts";
 import { text, withoutVariable } from "#lib/flags/flags.ts";
-import { formatTime } from "#lib/format-time.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
+import { formatTime } from "#lib/time/format-time.ts";
 import { AGENT_FLAGS, type AgentValues, openAgents } from "../support/open-agents.ts";
 import { parseTarget } from "../support/parse-target.ts";
 

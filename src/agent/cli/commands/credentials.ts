@@ -7,7 +7,7 @@ import { formatEnvironment } from "#cli/support/environment-format.ts";
 import { isSecure } from "#etcd-api/peers/member.ts";
 import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, choice, duration, text, withoutVariable } from "#lib/flags/flags.ts";
-import { formatTime } from "#lib/format-time.ts";
+import { formatTime } from "#lib/time/format-time.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
 
 const HELP = `quorate credentials: create a client certificate for an application

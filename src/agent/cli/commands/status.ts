@@ -13,12 +13,12 @@ import { getMemberTlsFiles, MEMBER_TLS_FLAGS } from "#etcd-api/client/member-tls
 import { boolean, type FlagValues, type MergedGroups } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { checkNoArguments } from "#lib/flags/parse.ts";
-import { formatTime } from "#lib/format-time.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
+import { formatTime } from "#lib/time/format-time.ts";
+import { formatRoughDuration } from "#lib/time/rough-duration.ts";
 import { isServed, locateFolder, sendControlRequest } from "#local-cluster/control-socket.ts";
 import type { ClusterFolder } from "#local-cluster/folder.ts";
 import { describeRole, formatStatusTable, type LocalVerdict } from "#local-cluster/table.ts";

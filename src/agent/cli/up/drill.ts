@@ -38,9 +38,9 @@ import {
   UsageError,
 } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { formatTime } from "#lib/format-time.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import { formatRoughDuration } from "#lib/rough-duration.ts";
+import { formatTime } from "#lib/time/format-time.ts";
+import { formatRoughDuration } from "#lib/time/rough-duration.ts";
 import type { ClusterFolder } from "#local-cluster/folder.ts";
 import { hideSettings } from "#local-cluster/inherited-variables.ts";
 import type { LocalClusterOptions } from "#local-cluster/local-cluster.ts";

@@ -2,7 +2,7 @@
 
 import { compareNewestFirst } from "#backup/backup-info.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
-import { formatTime } from "#lib/format-time.ts";
+import { formatTime } from "#lib/time/format-time.ts";
 import { toGeneration } from "../lineage.ts";
 import type { ListedBackup } from "../machine-status.ts";
 import { type AppliedPieces, formatTarget, type RestoreTarget } from "../recovery/recovery-request.ts";

@@ -1,9 +1,9 @@
 /** The options of `quorate recover` and `quorate restore`, and the order that the chosen machine receives. Pure. */
 
 import * as v from "valibot";
-import { formatTime } from "#lib/format-time.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { InferReadonly } from "#lib/schema.ts";
+import { formatTime } from "#lib/time/format-time.ts";
 import { CONTACT } from "../contact.ts";
 import { CLUSTER } from "../machine-status.ts";
 import {

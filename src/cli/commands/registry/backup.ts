@@ -23,12 +23,12 @@ import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { getErrorMessage, hasCode, RefusedError, toProblem, UsageError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { type FlagValues, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
-import { formatTime } from "#lib/format-time.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { formatTime } from "#lib/time/format-time.ts";
 import { findRegistry, REGISTRY_FLAGS } from "./find-registry.ts";
 
 const FLAGS = {

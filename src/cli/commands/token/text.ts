@@ -5,9 +5,9 @@ import type { SettingChange } from "#discovery-api/messages/token-status.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
-import { formatRoughDuration } from "#lib/rough-duration.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
+import { formatRoughDuration } from "#lib/time/rough-duration.ts";
 import { truncate } from "#lib/truncate.ts";
 
 /** The list truncates a problem to this many characters, and omits its advice. `token show` has the whole text. */

@@ -9,7 +9,7 @@ import { getErrorMessage } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
-import { clampTimerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/time/timer-ms.ts";
 import { command } from "../command.ts";
 import { CtlError, ExitCode, failWith, getSingleArgument, rejectArguments } from "../exit.ts";
 import { parseLeaseId } from "../hex-ids.ts";

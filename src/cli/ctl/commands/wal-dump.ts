@@ -9,7 +9,7 @@ import { RecordType } from "#etcd-core/wal/record.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { boolean, integer, list } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { decodeEntry } from "#raft/raftpb.ts";
+import { decodeEntry } from "#raft/codecs/raftpb.ts";
 import { command } from "../command.ts";
 import { CtlError, getSingleArgument } from "../exit.ts";
 

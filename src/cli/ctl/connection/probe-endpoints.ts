@@ -3,7 +3,7 @@
 import { setMaxListeners } from "node:events";
 import { WrongClusterError } from "#etcd-api/client/check-cluster-id.ts";
 import { GrpcChannel, type GrpcChannelOptions } from "#etcd-api/client/grpc-channel.ts";
-import { clampTimerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/time/timer-ms.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
 
 /** The connection error of each endpoint. */

@@ -12,7 +12,7 @@ import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { type Member, MemberSchema, type StatusResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
-import { formatRoughDuration } from "#lib/rough-duration.ts";
+import { formatRoughDuration } from "#lib/time/rough-duration.ts";
 import type { EndpointFacts, HealthFacts } from "../collect/health.ts";
 import {
   assessSize,

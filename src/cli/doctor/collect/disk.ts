@@ -18,9 +18,9 @@ import { getAgentLockPath, getDataPaths } from "#etcd-core/data-dir/data-paths.t
 import { listSegments, readRecords, selectSegments } from "#etcd-core/wal/log-reader.ts";
 import { RecordType } from "#etcd-core/wal/record.ts";
 import { getErrorCode, getErrorMessage } from "#lib/errors.ts";
+import { decodeEntry } from "#raft/codecs/raftpb.ts";
 import type { ConfChange } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
-import { decodeEntry } from "#raft/raftpb.ts";
 import type { AdvertisedMember } from "../hosts.ts";
 import { requireExpectedError } from "../node-messages.ts";
 

@@ -13,7 +13,7 @@ import {
 } from "#discovery/rules/admin/activity.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
-import { formatRoughDuration } from "#lib/rough-duration.ts";
+import { formatRoughDuration } from "#lib/time/rough-duration.ts";
 import { type Bars, type Chart, chart } from "#net/web/chart.ts";
 import type { Markup } from "#net/web/components.ts";
 import { renderDate } from "./time-text.ts";

@@ -2,7 +2,7 @@
 
 import { html } from "hono/html";
 import { plural } from "#lib/plural.ts";
-import { TIME_UNITS } from "#lib/rough-duration.ts";
+import { TIME_UNITS } from "#lib/time/rough-duration.ts";
 import type { Markup } from "#net/web/components.ts";
 
 /** Formats milliseconds since 1970 as `31 Dec 2026, 18:30 UTC`. */

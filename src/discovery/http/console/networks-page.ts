@@ -16,7 +16,7 @@ import {
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { getErrorMessage, hasCode } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { formatRoughDuration } from "#lib/rough-duration.ts";
+import { formatRoughDuration } from "#lib/time/rough-duration.ts";
 import { banner, formatMessageHtml, hiddenFields, type Markup, seeOther } from "#net/web/components.ts";
 import type { PageContent } from "#net/web/page.ts";
 import type { HttpContext, HttpServices } from "../context.ts";

@@ -2,8 +2,8 @@
 
 import type { RunningCluster } from "#discovery-api/messages/admin-api.ts";
 import type { ObservedCondition, ObservedState } from "#discovery-api/messages/token-status.ts";
-import { toOptionalIsoTime } from "#lib/format-time.ts";
 import { plural } from "#lib/plural.ts";
+import { toOptionalIsoTime } from "#lib/time/format-time.ts";
 import type { Token, TokenCluster } from "../cluster.ts";
 import { listCurrentVoters } from "../current-members.ts";
 import { getObservedCondition, getObservedState, STALE_MS } from "../follow/condition.ts";

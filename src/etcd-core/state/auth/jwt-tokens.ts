@@ -11,7 +11,7 @@ import { LRUCache } from "lru-cache";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { type AdviceOptions, EnvironmentError, getErrorMessage, UsageError } from "#lib/errors.ts";
-import { wallClock } from "#lib/wall-clock.ts";
+import { wallClock } from "#lib/time/wall-clock.ts";
 import type { AuthCaller } from "./caller.ts";
 import type { JwtOptions } from "./token-flag.ts";
 

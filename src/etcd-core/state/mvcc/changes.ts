@@ -1,7 +1,7 @@
 /** Reads past changes for the watches that catch up. Pure. */
 
 import type { KeyRange } from "#etcd-api/proto/key-range.ts";
-import { decodeKeyFields } from "#etcd-api/proto/kv-decoders.ts";
+import { decodeKeyFields } from "#etcd-api/proto/kv/kv-decoders.ts";
 import type { StoredRevision, ValueLifetime } from "#etcd-core/storage/backend.ts";
 import { compareRevisions } from "#etcd-core/storage/revision-key.ts";
 import type { StepMeter } from "#lib/limits/steps.ts";

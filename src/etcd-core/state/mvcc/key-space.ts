@@ -21,7 +21,7 @@ import {
   type TxnRequest,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
 import type { KeyRange } from "#etcd-api/proto/key-range.ts";
-import { decodeKeyFields } from "#etcd-api/proto/kv-decoders.ts";
+import { decodeKeyFields } from "#etcd-api/proto/kv/kv-decoders.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { Backend } from "#etcd-core/storage/backend.ts";
 import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";

@@ -5,8 +5,8 @@
 
 import type { KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
 import type { KeyRange } from "#etcd-api/proto/key-range.ts";
-import { decodeKeyValue } from "#etcd-api/proto/kv-decoders.ts";
-import { encodeKeyValue } from "#etcd-api/proto/kv-encoders.ts";
+import { decodeKeyValue } from "#etcd-api/proto/kv/kv-decoders.ts";
+import { encodeKeyValue } from "#etcd-api/proto/kv/kv-encoders.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { Backend, SizedRevision } from "#etcd-core/storage/backend.ts";
 import { must } from "#lib/assert.ts";

@@ -13,8 +13,8 @@ import {
   RangeRequest_SortTarget,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
-import { decodeKeyFields, decodeKeyValue } from "#etcd-api/proto/kv-decoders.ts";
-import { encodeKeyFields } from "#etcd-api/proto/kv-encoders.ts";
+import { decodeKeyFields, decodeKeyValue } from "#etcd-api/proto/kv/kv-decoders.ts";
+import { encodeKeyFields } from "#etcd-api/proto/kv/kv-encoders.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { getFieldSize } from "#etcd-api/proto/wire.ts";
 import type { SizedRevision } from "#etcd-core/storage/backend.ts";

@@ -1,7 +1,7 @@
 /** Watch events, encoded once for all watches. Pure. Source: etcd `api/etcdserverpb/rpc.proto`, `mvccpb/kv.proto`. */
 
 import { Event_EventType } from "#etcd-api/proto/gen/kv_pb.ts";
-import { encodeEventField, encodeKeyFields } from "#etcd-api/proto/kv-encoders.ts";
+import { encodeEventField, encodeKeyFields } from "#etcd-api/proto/kv/kv-encoders.ts";
 import { must } from "#lib/assert.ts";
 import { concatBytes } from "#lib/bytes/bytes.ts";
 import type { KeyChange } from "./key-store.ts";

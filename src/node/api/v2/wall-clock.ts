@@ -1,5 +1,5 @@
 /** The clock for the expiration of v2 keys. */
-import { wallClock } from "#lib/wall-clock.ts";
+import { wallClock } from "#lib/time/wall-clock.ts";
 
 /** Nanoseconds since 1970, with millisecond resolution. */
 export function nowNanoseconds(): bigint {

@@ -3,7 +3,7 @@
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { decodeMessage } from "#etcd-api/proto/codec.ts";
 import { type TxnRequest } from "#etcd-api/proto/gen/rpc_pb.ts";
-import { decodeTxnRequest } from "#etcd-api/proto/kv-decoders.ts";
+import { decodeTxnRequest } from "#etcd-api/proto/kv/kv-decoders.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { Reader } from "#etcd-api/proto/wire.ts";
 import { PEER_URLS_MAX } from "../peer-urls.ts";

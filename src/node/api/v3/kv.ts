@@ -21,13 +21,13 @@ import {
   type TxnRequest,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#etcd-api/proto/key-range.ts";
-import { decodePutRequest, decodeRangeRequest } from "#etcd-api/proto/kv-decoders.ts";
+import { decodePutRequest, decodeRangeRequest } from "#etcd-api/proto/kv/kv-decoders.ts";
 import {
   encodePutResult,
   encodeRangeResult,
   encodeRangeValues,
   encodeTxnResult,
-} from "#etcd-api/proto/kv-encoders.ts";
+} from "#etcd-api/proto/kv/kv-encoders.ts";
 import type { EncodedMessage, Pieces } from "#etcd-api/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { runWithReservation } from "#etcd-api/server/run-with-reservation.ts";

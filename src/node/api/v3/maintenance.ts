@@ -15,7 +15,7 @@ import {
   type StatusResponse,
   StatusResponseSchema,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
-import { encodeSnapshotPart } from "#etcd-api/proto/kv-encoders.ts";
+import { encodeSnapshotPart } from "#etcd-api/proto/kv/kv-encoders.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerCall, ServerStream } from "#etcd-api/server/service.ts";
 import { getStorageVersion } from "#etcd-core/cluster/presented-version.ts";

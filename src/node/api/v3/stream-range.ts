@@ -16,7 +16,7 @@ import { isFiltered } from "#etcd-core/state/mvcc/range.ts";
 import { PART_BYTES, RangeCursor } from "#etcd-core/state/mvcc/range-cursor.ts";
 import { checkRangeRequest } from "#etcd-core/state/mvcc/txn-check.ts";
 import { checkProposal } from "#etcd-core/state/permissions.ts";
-import { runScheduled } from "#lib/run-scheduled.ts";
+import { runScheduled } from "#lib/time/run-scheduled.ts";
 import type { V3Context } from "./context.ts";
 import { servePaced } from "./paced-writer.ts";
 

@@ -4,8 +4,8 @@
  */
 
 import type { Writer } from "#etcd-api/proto/wire.ts";
+import { messageSize, writeMessage } from "#raft/codecs/raftpb.ts";
 import type { Message } from "#raft/message.ts";
-import { messageSize, writeMessage } from "#raft/raftpb.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import {
   decodeBounded,

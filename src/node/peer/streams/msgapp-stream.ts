@@ -12,8 +12,8 @@
  */
 
 import type { Writer } from "#etcd-api/proto/wire.ts";
+import { decodeEntry, writeEntry } from "#raft/codecs/raftpb.ts";
 import { type Entry, entrySize, type Message, MessageType, type NodeId, raftMessage } from "#raft/message.ts";
-import { decodeEntry, writeEntry } from "#raft/raftpb.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import { writeFrame } from "./message-stream.ts";
 import {

@@ -3,8 +3,8 @@
 import { MessageSchema, SnapshotSchema } from "#etcd-api/proto/gen/raft_pb.ts";
 import { Reader, type Writer } from "#etcd-api/proto/wire.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { decodeMessage } from "#raft/codecs/raftpb.ts";
 import { type Message, MessageType, NONE, raftMessage } from "#raft/message.ts";
-import { decodeMessage } from "#raft/raftpb.ts";
 
 /** `message` carries any message, and `msgapp` only appends, in a shorter form. The names appear in URL paths. */
 export type StreamType = "message" | "msgapp";

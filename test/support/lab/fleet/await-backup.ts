@@ -2,7 +2,7 @@
 import { readdir } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { parseTimestamp } from "#backup/backup-format.ts";
-import { formatTime } from "#lib/format-time.ts";
+import { formatTime } from "#lib/time/format-time.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 
 /** Waits until this generation has a backup, and returns its path. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { selectMessages } from "#agent/member/relay-messages.ts";
+import { encodeMessage } from "#raft/codecs/raftpb.ts";
 import { MessageType, raftMessage } from "#raft/message.ts";
-import { encodeMessage } from "#raft/raftpb.ts";
 
 const encode = (type: MessageType, term: number): Uint8Array =>
   encodeMessage(raftMessage(type, 1n, 2n, term));

@@ -18,7 +18,7 @@ import {
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
-} from "#etcd-api/proto/kv-decoders.ts";
+} from "#etcd-api/proto/kv/kv-decoders.ts";
 import {
   encodeEntry,
   encodeEventField,
@@ -29,7 +29,7 @@ import {
   encodeRangeValues,
   encodeSnapshotPart,
   encodeTxnResult,
-} from "#etcd-api/proto/kv-encoders.ts";
+} from "#etcd-api/proto/kv/kv-encoders.ts";
 import { Writer } from "#etcd-api/proto/wire.ts";
 import { hasCode } from "#lib/errors.ts";
 import { Random } from "#test/sim/random.ts";

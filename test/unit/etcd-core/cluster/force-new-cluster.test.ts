@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { buildStandaloneLog } from "#etcd-core/cluster/force-new-cluster.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
+import { decodeEntry, encodeEntry } from "#raft/codecs/raftpb.ts";
 import { type ConfChangeV1, confChangeV1, EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { decodeConfChangeEntry, toConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
-import { decodeEntry, encodeEntry } from "#raft/raftpb.ts";
 
 const fromHex = (hex: string): Uint8Array => Buffer.from(hex, "hex");
 

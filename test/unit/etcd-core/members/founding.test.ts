@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { buildFoundingEntries, createAddedMember, foundCluster } from "#etcd-core/members/founding.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { encodeEntry } from "#raft/raftpb.ts";
+import { encodeEntry } from "#raft/codecs/raftpb.ts";
 
 /** The first WAL entries that etcd 3.4.23 wrote as member `b` of a new cluster of three. */
 const WRITTEN = [

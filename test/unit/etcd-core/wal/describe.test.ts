@@ -2,11 +2,11 @@ import { describe, expect, test } from "vitest";
 import { encodeRequest } from "#etcd-api/proto/request-codec.ts";
 import { describeEntry, describeRecord } from "#etcd-core/wal/describe.ts";
 import { encodeMark, RecordType } from "#etcd-core/wal/record.ts";
+import { encodeEntry } from "#raft/codecs/raftpb.ts";
+import { encodeHardState } from "#raft/codecs/state-codec.ts";
 import { confChangeV1, confChangeV2 } from "#raft/conf.ts";
 import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import { encodeEntry } from "#raft/raftpb.ts";
-import { encodeHardState } from "#raft/state-codec.ts";
 import { request } from "#test/unit/etcd-api/proto/support/requests.ts";
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "hex"));

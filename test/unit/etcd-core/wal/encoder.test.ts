@@ -6,7 +6,7 @@ import { WalRecordSchema } from "#etcd-api/proto/gen/disk_pb.ts";
 import { RecordEncoder } from "#etcd-core/wal/encoder.ts";
 import { computePadding, WAL_FRAME_HEAD_BYTES } from "#etcd-core/wal/frame.ts";
 import { RecordType } from "#etcd-core/wal/record.ts";
-import { encodeEntry } from "#raft/raftpb.ts";
+import { encodeEntry } from "#raft/codecs/raftpb.ts";
 import { buildEntry } from "./support/logs.ts";
 
 test("an entry's record has the bytes that the library writes from disk.proto, and zero padding", async () => {

@@ -5,8 +5,8 @@ import { RecordEncoder } from "#etcd-core/wal/encoder.ts";
 import { type LogEnd, listSegments, readRecords } from "#etcd-core/wal/log-reader.ts";
 import { decodeMark, RecordType, type WalRecord } from "#etcd-core/wal/record.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { decodeEntry } from "#raft/raftpb.ts";
-import { decodeHardState } from "#raft/state-codec.ts";
+import { decodeEntry } from "#raft/codecs/raftpb.ts";
+import { decodeHardState } from "#raft/codecs/state-codec.ts";
 import { readGoldenSegment, temporaryFolder, writeSingleSegment } from "./support/logs.ts";
 
 interface Read {

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { request } from "node:http";
 import { describe, expect, test } from "vitest";
+import { encodeMessage } from "#raft/codecs/raftpb.ts";
 import { type Message, MessageType, NO_BYTES, raftMessage } from "#raft/message.ts";
-import { encodeMessage } from "#raft/raftpb.ts";
 import { GOOD, headersWithout, openRequest, sendRequest } from "./support/request.ts";
 import { openWire } from "./support/wire.ts";
 

@@ -7,7 +7,7 @@ import type { ServerCall } from "#etcd-api/server/service.ts";
 import type { BudgetAccount } from "#lib/limits/memory-budget.ts";
 import { Reservation } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import { clampTimerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/time/timer-ms.ts";
 
 export interface GatewayCallOptions {
   /** The method's path, for example `/etcdserverpb.KV/Range`. */

@@ -20,7 +20,7 @@ import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "#etcd-core/state/mvcc/watch-hub.ts";
 import { concatBytes } from "#lib/bytes/bytes.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { clampTimerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/time/timer-ms.ts";
 import { needsLeader } from "../call-checks.ts";
 import { GRPC_OVERHEAD_BYTES, type V3Context } from "../context.ts";
 import { holdRequest } from "../hold-request.ts";

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MsgAppDecoder, MsgAppEncoder } from "#node/peer/streams/msgapp-stream.ts";
+import { encodeMessage } from "#raft/codecs/raftpb.ts";
 import { type Entry, type Message, MessageType, NO_BYTES, raftMessage } from "#raft/message.ts";
-import { encodeMessage } from "#raft/raftpb.ts";
 import {
   catchDecodeError,
   decodeAll,

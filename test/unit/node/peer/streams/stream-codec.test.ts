@@ -6,10 +6,10 @@ import {
   isLinkHeartbeat,
   LINK_HEARTBEAT,
 } from "#node/peer/streams/stream-codec.ts";
+import { encodeMessage } from "#raft/codecs/raftpb.ts";
+import { encodeSnapshot } from "#raft/codecs/state-codec.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { type Entry, MessageType, NO_BYTES, raftMessage } from "#raft/message.ts";
-import { encodeMessage } from "#raft/raftpb.ts";
-import { encodeSnapshot } from "#raft/state-codec.ts";
 
 const entry: Entry = { type: 0, term: 0, index: 0, data: NO_BYTES };
 const encodeAppend = (count: number): Uint8Array =>

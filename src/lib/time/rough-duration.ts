@@ -1,5 +1,5 @@
 /** Rounds a duration for people to read. Pure. */
-import { plural } from "./plural.ts";
+import { plural } from "../plural.ts";
 
 const SECOND = { ms: 1000, long: "second", short: "s", narrow: "s" };
 /** The longest comes first. */

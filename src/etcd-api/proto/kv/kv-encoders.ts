@@ -4,16 +4,16 @@
  * are those of the .proto files.
  */
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
-import { encodeMessage } from "./codec.ts";
-import { Event_EventType, type KeyValue } from "./gen/kv_pb.ts";
-import { type InternalRaftRequest, InternalRaftRequestSchema } from "./gen/raft_internal_pb.ts";
+import { encodeMessage } from "../codec.ts";
+import { Event_EventType, type KeyValue } from "../gen/kv_pb.ts";
+import { type InternalRaftRequest, InternalRaftRequestSchema } from "../gen/raft_internal_pb.ts";
 import {
   DeleteRangeResultSchema,
   type OpResult,
   type PutResult,
   type RangeResult,
   type TxnResult,
-} from "./gen/results_pb.ts";
+} from "../gen/results_pb.ts";
 import {
   type Compare,
   DeleteRangeRequestSchema,
@@ -22,10 +22,10 @@ import {
   type RequestOp,
   type ResponseHeader,
   type TxnRequest,
-} from "./gen/rpc_pb.ts";
+} from "../gen/rpc_pb.ts";
+import { Slab } from "../slab.ts";
+import { getFieldSize, Writer } from "../wire.ts";
 import type { KeyFields } from "./kv-decoders.ts";
-import { Slab } from "./slab.ts";
-import { getFieldSize, Writer } from "./wire.ts";
 
 const writer = new Writer();
 /** Each result keeps its whole block alive, so messages with different lifetimes have different slabs. */

@@ -5,9 +5,9 @@
  */
 import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
-import { DEPTH_MAX } from "./codec.ts";
-import type { KeyValue } from "./gen/kv_pb.ts";
-import type { InternalRaftRequest, RequestHeader } from "./gen/raft_internal_pb.ts";
+import { DEPTH_MAX } from "../codec.ts";
+import type { KeyValue } from "../gen/kv_pb.ts";
+import type { InternalRaftRequest, RequestHeader } from "../gen/raft_internal_pb.ts";
 import type {
   Compare,
   DeleteRangeRequest,
@@ -15,8 +15,8 @@ import type {
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from "./gen/rpc_pb.ts";
-import { Reader } from "./wire.ts";
+} from "../gen/rpc_pb.ts";
+import { Reader } from "../wire.ts";
 
 export function decodeKeyValue(bytes: Uint8Array): KeyValue {
   const reader = new Reader(bytes, "KeyValue");

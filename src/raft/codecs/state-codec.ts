@@ -3,8 +3,8 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeMessage, encodeMessage, toExactNumber } from "#etcd-api/proto/codec.ts";
 import * as pb from "#etcd-api/proto/gen/raft_pb.ts";
 import { getVarintSize, Writer } from "#etcd-api/proto/wire.ts";
-import { type ConfState, EMPTY_CONF_STATE } from "./conf.ts";
-import type { HardState, Snapshot } from "./message.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "../conf.ts";
+import type { HardState, Snapshot } from "../message.ts";
 
 export function encodeHardState({ term, vote, commit }: HardState): Uint8Array {
   return encodeMessage(pb.HardStateSchema, { term: BigInt(term), vote, commit: BigInt(commit) });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runScheduled } from "#lib/run-scheduled.ts";
+import { runScheduled } from "#lib/time/run-scheduled.ts";
 
 test("deferred work runs in the scheduler's callback, and its exception rejects the promise", async () => {
   const queue: (() => void)[] = [];

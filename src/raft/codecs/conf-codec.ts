@@ -9,7 +9,7 @@ import {
   type ConfChangeV1,
   type ConfChangeV2,
   confChangeV2,
-} from "./conf.ts";
+} from "../conf.ts";
 
 /** raftpb.ConfChangeType, by number. */
 const TYPES: readonly ConfChangeType[] = ["addNode", "removeNode", "updateNode", "addLearnerNode"];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { clampTimerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/time/timer-ms.ts";
 
 test.each([
   [-1, 0],

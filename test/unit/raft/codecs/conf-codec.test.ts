@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { RefusedError } from "#lib/errors.ts";
+import { decodeConfChangeV1, decodeConfChangeV2, encodeConfChange } from "#raft/codecs/conf-codec.ts";
 import {
   type ConfChangeTransition,
   type ConfChangeType,
@@ -8,7 +9,6 @@ import {
   confChangeV2,
   LEAVE_JOINT,
 } from "#raft/conf.ts";
-import { decodeConfChangeV1, decodeConfChangeV2, encodeConfChange } from "#raft/conf-codec.ts";
 
 const hex = (data: Uint8Array): string => Buffer.from(data).toString("hex");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));

@@ -8,7 +8,7 @@
 
 import { getVarintSize, getVarintSize64, Reader, Writer } from "#etcd-api/proto/wire.ts";
 import { assert } from "#lib/assert.ts";
-import { EMPTY_CONF_STATE } from "./conf.ts";
+import { EMPTY_CONF_STATE } from "../conf.ts";
 import {
   type Entry,
   EntryType,
@@ -18,7 +18,7 @@ import {
   NO_BYTES,
   raftMessage,
   type Snapshot,
-} from "./message.ts";
+} from "../message.ts";
 import { decodeSnapshot, encodeSnapshot, snapshotSize } from "./state-codec.ts";
 
 /** The highest type that etcd 3.4 and 3.5 know. Higher types are never sent. */

@@ -3,6 +3,14 @@ import { describe, expect, test } from "vitest";
 import * as library from "#etcd-api/proto/codec.ts";
 import { ConfStateSchema, EntrySchema, MessageSchema } from "#etcd-api/proto/gen/raft_pb.ts";
 import { InvariantError, RefusedError } from "#lib/errors.ts";
+import { decodeEntry, decodeMessage, encodeEntry, encodeMessage, messageSize } from "#raft/codecs/raftpb.ts";
+import {
+  decodeHardState,
+  decodeSnapshot,
+  encodeHardState,
+  encodeSnapshot,
+  toConfStateMessage,
+} from "#raft/codecs/state-codec.ts";
 import { type ConfState, EMPTY_CONF_STATE } from "#raft/conf.ts";
 import {
   EMPTY_HARD_STATE,
@@ -14,14 +22,6 @@ import {
   raftMessage,
   type Snapshot,
 } from "#raft/message.ts";
-import { decodeEntry, decodeMessage, encodeEntry, encodeMessage, messageSize } from "#raft/raftpb.ts";
-import {
-  decodeHardState,
-  decodeSnapshot,
-  encodeHardState,
-  encodeSnapshot,
-  toConfStateMessage,
-} from "#raft/state-codec.ts";
 
 const hex = (data: Uint8Array): string => Buffer.from(data).toString("hex");
 /** Removes the spaces that separate the parts of a hex string. */
