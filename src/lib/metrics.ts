@@ -49,17 +49,11 @@ export class Metrics {
   }
 
   computedCounter(name: string, help: string, read: Read, labelNames: readonly string[] = []): void {
-    this.#addComputed("counter", this.#buildOptions(name, help, labelNames), read);
+    void new Counter({ ...this.#buildOptions(name, help, labelNames), collect: refill(read, labelNames) });
   }
 
   computedGauge(name: string, help: string, read: Read, labelNames: readonly string[] = []): void {
-    this.#addComputed("gauge", this.#buildOptions(name, help, labelNames), read);
-  }
-
-  #addComputed(type: "counter" | "gauge", options: Options, read: Read): void {
-    const config = { ...options, collect: refill(read, options.labelNames) };
-    const metric = type === "counter" ? new Counter(config) : new Gauge(config);
-    formatters.set(metric, async () => formatMetric(type, options, await readSeries(read)));
+    void new Gauge({ ...this.#buildOptions(name, help, labelNames), collect: refill(read, labelNames) });
   }
 
   #buildOptions(name: string, help: string, labelNames: readonly string[]): Options {
@@ -67,11 +61,6 @@ export class Metrics {
   }
 }
 
-/**
- * Formats each computed metric without the library, which would first store and check all its series. A node has about a
- * thousand of them.
- */
-const formatters = new WeakMap<object, () => Promise<string>>();
 const renderings = new WeakMap<Registry, Promise<string>>();
 /** All scrapers together get the time of one client. */
 const lane = new Lane("metrics");
@@ -85,58 +74,21 @@ export function renderMetrics(registry: Registry): Promise<string> {
     renderings.get(registry) ??
     lane.nextTurn().then(() => {
       renderings.delete(registry);
-      return formatRegistry(registry);
+      return registry.metrics();
     });
   renderings.set(registry, next);
   return next;
 }
 
-/** Returns the same text as `registry.metrics()`. */
-async function formatRegistry(registry: Registry): Promise<string> {
-  const texts = registry
-    .getMetricsAsArray()
-    .map((metric) => formatters.get(metric)?.() ?? registry.getSingleMetricAsString(metric.name));
-  return `${(await Promise.all(texts)).join("\n\n")}\n`;
-}
-
-function formatMetric(
-  type: string,
-  { name, help, labelNames }: Options,
-  series: readonly MetricSample[],
-): string {
-  // Like the library, add up the samples that have the same labels.
-  const sums = new Map<string, number>(labelNames.length === 0 ? [["", 0]] : []);
-  for (const sample of series) {
-    const labels = labelNames
-      .map((label, at) => `${label}="${escapeLabel(String(sample[at] ?? ""))}"`)
-      .join();
-    sums.set(labels, (sums.get(labels) ?? 0) + (sample.at(-1) as number));
-  }
-  let text = `# HELP ${name} ${help.replace(/[\\\n]/g, escapeCharacter)}\n# TYPE ${name} ${type}`;
-  for (const [labels, sum] of sums)
-    text += labels === "" ? `\n${name} ${sum}` : `\n${name}{${labels}} ${sum}`;
-  return text;
-}
-
-const SPECIAL = /["\\\n]/;
-const escapeCharacter = (character: string): string => JSON.stringify(character).slice(1, -1);
-const escapeLabel = (value: string): string =>
-  SPECIAL.test(value) ? value.replace(new RegExp(SPECIAL, "g"), escapeCharacter) : value;
-
-async function readSeries(read: Read): Promise<readonly MetricSample[]> {
-  const result = read();
-  // Only await a real promise. That way, the metrics of a scrape are read in the same turn, and are consistent with each
-  // other.
-  const samples = result instanceof Promise ? await result : result;
-  const series: MetricSample[] = typeof samples === "number" ? [[samples]] : [...samples];
-  if (series.length > SHORT_METRIC_SERIES) await lane.nextTurn();
-  return series;
-}
-
 /** Returns a `collect` function that replaces all series of its metric. */
 function refill(read: Read, labelNames: readonly string[]) {
   return async function (this: Counter<string> | Gauge<string>): Promise<void> {
-    const series = await readSeries(read);
+    const result = read();
+    // Only await a real promise. That way, the metrics of a scrape are read in the same turn, and are consistent with
+    // each other.
+    const samples = result instanceof Promise ? await result : result;
+    const series = typeof samples === "number" ? [[samples]] : [...samples];
+    if (series.length > SHORT_METRIC_SERIES) await lane.nextTurn();
     this.reset();
     for (const sample of series) {
       const labels = Object.fromEntries(labelNames.map((name, at) => [name, sample[at] ?? ""]));

@@ -1,6 +1,6 @@
 import { Registry } from "@prometheus-io/client";
 import { expect, test } from "vitest";
-import { type MetricSample, Metrics, renderMetrics } from "#lib/metrics.ts";
+import { Metrics, renderMetrics } from "#lib/metrics.ts";
 
 test("computed metrics show the current values, and forget the series that are gone", async () => {
   const registry = new Registry();
@@ -23,21 +23,4 @@ test("concurrent scrapes share one rendering, and a later scrape gets newer valu
   const texts = await Promise.all(Array.from({ length: 30 }, () => renderMetrics(registry)));
   expect(new Set(texts.map((text) => text.trim().split("\n").at(-1)))).toEqual(new Set(["reads 1"]));
   expect(await renderMetrics(registry)).toContain("reads 2");
-});
-
-test("a scrape has the same text as the library would write", async () => {
-  const registry = new Registry();
-  const metrics = new Metrics(registry, "app_");
-  const samples: MetricSample[] = [
-    ['a "b"', "c\\d\ne", 1.5],
-    ["", "\u00e9\t", 2 ** 60],
-    ["twice", "x", 1],
-    ["twice", "x", 2],
-  ];
-  metrics.computedCounter("calls", 'Calls, "quoted" \\ and\nbroken.', () => samples, ["to", "from"]);
-  metrics.histogram("seconds", "Durations.", []).observe(1);
-  metrics.computedGauge("balance", "Negative.", () => -3);
-  metrics.computedGauge("absent", "No sample.", () => []);
-  metrics.computedGauge("peers", "No series.", () => Promise.resolve([]), ["id"]);
-  expect(await renderMetrics(registry)).toBe(await registry.metrics());
 });
