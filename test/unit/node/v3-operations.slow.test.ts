@@ -204,7 +204,9 @@ describe("one member", () => {
 
   test("serves many hash and snapshot requests concurrently", async () => {
     const node = await startOneMember();
-    await put(node, "k", "v");
+    // A smaller database would be read at once, without a thread.
+    await put(node, "k", "v".repeat(300_000));
+    await node.v3.database.hashKv(0);
     const { v3 } = node;
     // A client may read its copy arbitrarily slowly.
     const copies = await Promise.all(Array.from({ length: 10 }, () => v3.database.snapshot()));

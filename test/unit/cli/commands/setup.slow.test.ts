@@ -112,8 +112,14 @@ describe("an npm script", () => {
     ["installs if an optional package has another version", { a: "1", b: "0" }, ["ci"]],
   ])("%s", async (_title, installed, commands) => {
     const clone = new FakeClone(NEW);
-    const wanted = { "": {}, a: { version: "1" }, b: { version: "2", optional: true } };
-    const have = Object.fromEntries(Object.entries(installed).map(([name, version]) => [name, { version }]));
+    const wanted = {
+      "": {},
+      "node_modules/a": { version: "1" },
+      "node_modules/b": { version: "2", optional: true },
+    };
+    const have = Object.fromEntries(
+      Object.entries(installed).map(([name, version]) => [`node_modules/${name}`, { version }]),
+    );
     clone.write("package-lock.json", JSON.stringify({ packages: wanted }));
     clone.write("node_modules/.package-lock.json", JSON.stringify({ packages: have }));
     await clone.start();
