@@ -8,6 +8,8 @@ import { suggestName } from "#lib/flags/suggest-name.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { getDocuments, resolveLink, toPageName } from "#net/web/documents.ts";
 import { CALLOUT_MARKER, parseOutline } from "#net/web/outline.ts";
+import { SearchIndex } from "#net/web/search-page.ts";
+import { toSearchQuery } from "#net/web/search-terms.ts";
 import { defineCommand, printHelp } from "../support/command.ts";
 
 const HELP = `quorate docs: print a page of the documentation
@@ -19,6 +21,9 @@ in lower case and with dashes for spaces.
 
 To read the same pages in a browser, open \`/docs/\` on a discovery service, or \`/ui/docs/\` on a node.
 `;
+
+/** The number of search results that an error about an unknown page names. */
+const SUGGESTIONS_MAX = 3;
 
 const CALLOUT_START = new RegExp(`^> ${CALLOUT_MARKER.source}`);
 
@@ -43,7 +48,7 @@ export async function renderDocsPage(page: string, section?: string): Promise<st
     const near = [...getDocuments().keys()].filter((name) => name.endsWith(`/${page}`)).join(" or ");
     const hint = near === "" ? suggestName("", page, getDocuments().keys()) : `did you mean ${near}?`;
     throw new UsageError(`there is no page ${JSON.stringify(page)}`, {
-      advice: hint ?? "`quorate docs` lists the pages",
+      advice: hint ?? (await suggestSections(page)),
     });
   }
   const { tokens, parts } = await parseOutline(source.toString());
@@ -65,6 +70,23 @@ export async function renderDocsPage(page: string, section?: string): Promise<st
     .trim()}\n`;
 }
 
+/** Returns advice with the commands that print the best matches for the name of an unknown page. */
+async function suggestSections(name: string): Promise<string> {
+  const index = await SearchIndex.build(getDocuments());
+  // The command cannot print a single row of a table, so such a match leads to its page.
+  const commands = index
+    .find(toSearchQuery(name))
+    .map(({ page, id, depth = 1 }) => formatDocsCommand(page, depth === 1 ? "" : id));
+  const best = [...new Set(commands)].slice(0, SUGGESTIONS_MAX);
+  const listAll = "`quorate docs` lists the pages";
+  return best.length === 0 ? listAll : `a search for it finds ${best.join(", ")}; ${listAll}`;
+}
+
+function formatDocsCommand(page: string, section: string): string {
+  const quotedPlace = [page, section].filter(Boolean).map(quoteForShell).join(" ");
+  return `\`quorate docs ${quotedPlace}\``;
+}
+
 function withCommands(markdown: string, page: string): string {
   return markdown
     .replaceAll(/<!--.*?-->/gs, "")
@@ -73,8 +95,7 @@ function withCommands(markdown: string, page: string): string {
       /!?\[([^\]]+)\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g,
       (_link, text: string, file: string, anchor: string) => {
         const target = file === "" ? page : toPageName(resolveLink(page, file));
-        const quotedPlace = [target, anchor].filter(Boolean).map(quoteForShell).join(" ");
-        return getDocuments().has(target) ? `${text} (\`quorate docs ${quotedPlace}\`)` : text;
+        return getDocuments().has(target) ? `${text} (${formatDocsCommand(target, anchor)})` : text;
       },
     );
 }

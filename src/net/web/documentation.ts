@@ -77,18 +77,18 @@ export class Documentation {
       return redirect(root + FOLDER + (getDocuments().has(page) ? page : INDEX));
     }
 
-    const found = getDocuments().has(name) ? name : undefined;
-    // A 404 page depends only on its root, so unknown paths cannot fill the cache.
-    const key = found ?? root;
-    const cached = this.#cache.get(key) ?? this.#render(found, root);
-    this.#cache.set(key, cached);
+    // A 404 page is never kept, so unknown paths cannot fill the cache.
+    if (!getDocuments().has(name))
+      return this.#renderLayout(await this.#search.renderMissing(name, root + FOLDER, lane), INDEX, root);
+
+    const cached = this.#cache.get(name) ?? this.#render(name, root);
+    this.#cache.set(name, cached);
     const { body, headers } = await cached;
-    return new Response(body, { status: found === undefined ? 404 : 200, headers: { ...headers } });
+    return new Response(body, { headers: { ...headers } });
   }
 
-  async #render(name: string | undefined, root: string): Promise<CachedPage> {
-    const folder = root + FOLDER;
-    const content = name === undefined ? missingPage(folder) : await renderContent(name, folder);
+  async #render(name: string, root: string): Promise<CachedPage> {
+    const content = await renderContent(name, root + FOLDER);
     const response = await this.#renderLayout(content, name, root);
     return {
       headers: Object.fromEntries(response.headers),
@@ -96,7 +96,7 @@ export class Documentation {
     };
   }
 
-  #renderLayout(content: PageContent, name: string | undefined, root: string): Promise<Response> {
+  #renderLayout(content: PageContent, name: string, root: string): Promise<Response> {
     const main = html`<div class="docs"><article>${content.main}</article>${navigation(name, root + FOLDER)}</div>`;
     return renderPageResponse({
       ...content,
@@ -143,21 +143,14 @@ function readSource(page: string): string {
 }
 
 /** Renders the sidebar, in which the reader's chapter is expanded. */
-function navigation(current: string | undefined, folder: string): Markup {
+function navigation(current: string, folder: string): Markup {
   const link = ([text, name]: Link): Markup =>
     html`<a href="${folder + name}"${name === current ? html` aria-current="page"` : ""}>${text}</a>`;
-  const folds = readChapters(current ?? INDEX).map(({ title, pages }) => {
+  const folds = readChapters(current).map(({ title, pages }) => {
     const isOpen = pages.some(([, name]) => name === current);
     return html`<details${isOpen ? " open" : ""}><summary>${title}</summary>${pages.map(link)}</details>`;
   });
   return html`<nav class="chapters" aria-label="Documentation">${folds}</nav>`;
-}
-
-function missingPage(folder: string): PageContent {
-  const title = "Page not found";
-  const main = html`${searchForm(folder)}<h1>${title}</h1>
-<p>The documentation of this version has no such page. Search for it, or open the <a href="${folder}">index</a>.</p>`;
-  return { title, main };
 }
 
 async function renderContent(name: string, folder: string): Promise<PageContent> {

@@ -8,7 +8,7 @@ import { formatMessageHtml, type Markup, verdict } from "./components.ts";
 /** `path` is relative to the root. */
 export type Link = readonly [text: string, path: string];
 
-export type PageContent = Pick<Page, "title" | "main">;
+export type PageContent = Pick<Page, "title" | "main" | "status">;
 
 export interface Page {
   /** The navigation links, which follow the link to the home page. */

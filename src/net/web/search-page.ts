@@ -8,7 +8,7 @@ import type { Markup } from "./components.ts";
 import { getDocuments, getFolder } from "./documents.ts";
 import { type OutlinePart, parseOutline } from "./outline.ts";
 import type { PageContent } from "./page.ts";
-import { expandCompoundTerm, extractSearchTerms, SEARCH_WORD } from "./search-terms.ts";
+import { expandCompoundTerm, extractSearchTerms, SEARCH_WORD, toSearchQuery } from "./search-terms.ts";
 
 /** The page's name in the documentation folder. */
 export const SEARCH = "search";
@@ -42,7 +42,21 @@ export class SearchPage {
           "No results",
           html`<p>Try other words, or open the <a href="${folder}">index</a>. If a cluster does not work, <a href="${folder}troubleshoot">go by its symptom</a>.</p>`,
         )
-      : page("Search results", html`<ol class="hits">${hits.map((hit) => renderHit(hit, folder))}</ol>`);
+      : page("Search results", renderHits(hits, folder));
+  }
+
+  /** Renders the 404 page, with what a search for the name finds. */
+  async renderMissing(name: string, folder: string, lane: Lane): Promise<PageContent> {
+    const query = toSearchQuery(name.slice(0, QUERY_LENGTH_MAX));
+    const hits = await this.#find(query, lane);
+    const title = "Page not found";
+    const advice =
+      hits.length === 0
+        ? html`<p>Search for it, or open the <a href="${folder}">index</a>.</p>`
+        : html`<p>A search for its name finds these:</p>${renderHits(hits, folder)}`;
+    const main = html`${searchForm(folder, query)}<h1>${title}</h1>
+<p>The documentation of this version has no such page.</p>${advice}`;
+    return { title, main, status: 404 };
   }
 
   async #find(query: string, lane: Lane): Promise<SearchHit[]> {
@@ -63,6 +77,10 @@ export class SearchPage {
 
 export function searchForm(folder: string, query = ""): Markup {
   return html`<form class="search" role="search" action="${folder + SEARCH}"><input type="search" name="q" value="${query}" maxlength="${QUERY_LENGTH_MAX}" aria-label="Search the documentation" placeholder="Words, flag or error" autocapitalize="off" spellcheck="false"><button>Search</button></form>`;
+}
+
+function renderHits(hits: readonly SearchHit[], folder: string): Markup {
+  return html`<ol class="hits">${hits.map((hit) => renderHit(hit, folder))}</ol>`;
 }
 
 function renderHit(

@@ -24,6 +24,11 @@ export function extractSearchTerms(text: string): string[] {
     );
 }
 
+/** Turns a page's name or URL path into a query, so that `cluster/lost-quorum` finds "lost quorum". */
+export function toSearchQuery(pageName: string): string {
+  return pageName.replaceAll(/(?:%[\da-f]{2}|[^\p{L}\p{N}])+/giu, " ").trim();
+}
+
 /** Adds the words of a compound term, so that "srv" finds `--discovery-srv`. */
 export function expandCompoundTerm(term: string): string[] {
   return term.includes("-") ? [term, ...term.split("-")] : [term];

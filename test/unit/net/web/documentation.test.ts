@@ -3,6 +3,7 @@ import { ownLane } from "#lib/limits/scheduler.ts";
 import { findAsset } from "#net/web/assets.ts";
 import { Documentation } from "#net/web/documentation.ts";
 import { getDocuments } from "#net/web/documents.ts";
+import { SearchIndex } from "#net/web/search-page.ts";
 
 const documentation = new Documentation([], "/ui/");
 
@@ -52,14 +53,32 @@ test("every documentation page stays below 60 KB with its styles and scripts", a
   expect(large).toEqual([]);
 });
 
-test("a page is rendered once, and unknown paths share a page", async () => {
-  const fetchText = async (name: string) =>
-    (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
-  const first = [await fetchText("internals/node"), await fetchText("one")];
+test("a page is rendered once", async () => {
+  const fetchText = async () => (await documentation.respond("http://node/ui/docs/internals/node", ownLane)).text();
+  const first = await fetchText();
   const reads = vi.spyOn(getDocuments(), "get");
   onTestFinished(() => reads.mockRestore());
-  expect([await fetchText("internals/node"), await fetchText("another")]).toEqual(first);
+  expect(await fetchText()).toBe(first);
   expect(reads).not.toHaveBeenCalled();
+});
+
+test.for([
+  ["guides/split-brain", "../../docs/cluster/lost-quorum#split-brain-two-clusters"],
+  ["split%20brain", "../docs/cluster/lost-quorum#split-brain-two-clusters"],
+  ["xyzzyxyzzy", undefined],
+  ["-", undefined],
+])("the 404 page for %s begins its search results with %s", async ([name, link]) => {
+  const response = await documentation.respond(`http://node/ui/docs/${name}`, ownLane);
+  expect(response.status).toBe(404);
+  expect(/(?<=<ol class="hits"><li><a href=")[^"]+/.exec(await response.text())?.[0]).toBe(link);
+});
+
+test("the 404 page is not kept, so unknown paths cannot fill the memory", async () => {
+  await documentation.respond("http://node/ui/docs/absent", ownLane);
+  const searches = vi.spyOn(SearchIndex.prototype, "find");
+  onTestFinished(() => searches.mockRestore());
+  await documentation.respond("http://node/ui/docs/absent", ownLane);
+  expect(searches).toHaveBeenCalledOnce();
 });
 
 async function fetchNavigation(name: string): Promise<string> {
