@@ -1,19 +1,12 @@
 /**
  * `node scripts/raft-scripts.ts FOLDER`: runs every *.txt script below FOLDER and prints `N passed, N failed`. By default,
- * it runs our own scripts and those of the reference implementation.
+ * it runs our own scripts and those of etcd-io/raft in TEST_RAFT_SCRIPTS.
  */
 import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import type { Difference } from "#test/unit/raft/support/datadriven.ts";
 import { ENVIRONMENTS } from "#test/unit/raft/support/environments.ts";
-import {
-  findScripts,
-  hasReference,
-  OWN_SCRIPTS,
-  REFERENCE_ABSENT,
-  REFERENCE_SCRIPTS,
-  runFile,
-} from "#test/unit/raft/support/script-files.ts";
+import { findScripts, OWN_SCRIPTS, referenceScripts, runFile } from "#test/unit/raft/support/script-files.ts";
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
@@ -38,12 +31,16 @@ function listFailures(file: string): string[] {
   }
 }
 
+function listDefaultFolders(): string[] {
+  if (referenceScripts.type === "found") return [OWN_SCRIPTS, referenceScripts.value];
+  print(referenceScripts.reason);
+  return [OWN_SCRIPTS];
+}
+
 const given = process.argv.slice(2);
-const absent = given.filter((folder) => !existsSync(folder));
+const folders = given.length === 0 ? listDefaultFolders() : given.map((folder) => resolve(folder));
+const absent = folders.filter((folder) => !existsSync(folder));
 for (const folder of absent) process.stderr.write(`raft-scripts: there is no folder ${folder}\n`);
-if (given.length === 0 && !hasReference) print(REFERENCE_ABSENT);
-const defaults = hasReference ? [OWN_SCRIPTS, REFERENCE_SCRIPTS] : [OWN_SCRIPTS];
-const folders = given.length === 0 ? defaults : given.map((folder) => resolve(folder));
 
 let passed = 0;
 let failed = 0;

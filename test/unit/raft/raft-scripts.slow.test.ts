@@ -3,7 +3,8 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { OWN_SCRIPTS } from "./support/script-files.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
+import { OWN_SCRIPTS, referenceScripts } from "./support/script-files.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const RIGHT = "simple\nv1\n----\nvoters=(1)\n1: StateProbe match=0 next=1\n";
@@ -57,6 +58,20 @@ test("TEST_REWRITE_EXPECTATIONS=true does not rewrite scripts outside our own fo
   writeFileSync(file, wrong);
   expect(run([folder], { TEST_REWRITE_EXPECTATIONS: "true" }).lines.at(-1)).toBe("0 passed, 1 failed");
   expect(readFileSync(file, "utf8")).toBe(wrong);
+});
+
+test("raft-scripts also runs the folder in TEST_RAFT_SCRIPTS, and says so if the variable is not set", () => {
+  writeFileSync(join(folder, "b.txt"), RIGHT);
+  expect(run([], { TEST_RAFT_SCRIPTS: folder }).lines.at(-2)).toMatch(/^ok .*raft-scripts-\w+\/b\.txt$/);
+  const without = run([], { TEST_RAFT_SCRIPTS: undefined });
+  expect(without.lines[0]).toContain("left out; set TEST_RAFT_SCRIPTS");
+  expect(without.code).toBe(0);
+});
+
+test("our Raft passes the scripts of etcd-io/raft", (context) => {
+  const { lines, code } = run([requireFound(context, referenceScripts)]);
+  expect(lines.at(-1)).toMatch(/ passed, 0 failed$/);
+  expect(code).toBe(0);
 });
 
 test("raft-scripts fails on an empty or missing folder", () => {

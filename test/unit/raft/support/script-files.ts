@@ -1,7 +1,8 @@
 /** Finds and runs script files. */
 
-import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
-import { join, relative } from "node:path";
+import { globSync, readFileSync, writeFileSync } from "node:fs";
+import { join, relative, resolve } from "node:path";
+import type { Found } from "#test/support/lab/binaries.ts";
 import { shouldRewriteExpectations } from "#test/support/rewrite-expectations.ts";
 import { type Environment, type Run, runScript } from "./datadriven.ts";
 
@@ -10,14 +11,17 @@ const ROOT = join(import.meta.dirname, "../../../..");
 /** Our own scripts, a folder for each environment. */
 export const OWN_SCRIPTS = join(import.meta.dirname, "../scripts");
 
+const REFERENCE_FOLDER = process.env["TEST_RAFT_SCRIPTS"] ?? "";
+
 /** The scripts of etcd-io/raft, in folders with the same names. They are optional, and lie outside the repository. */
-export const REFERENCE_SCRIPTS = join(ROOT, "../shared/raft-testdata");
-
-/** The message that is shown instead if the reference scripts are missing. */
-export const REFERENCE_ABSENT =
-  "the reference's scripts (../shared/raft-testdata) are absent: ours alone run";
-
-export const hasReference = existsSync(REFERENCE_SCRIPTS);
+export const referenceScripts: Found<string> =
+  REFERENCE_FOLDER === ""
+    ? {
+        type: "missing",
+        reason: "the scripts of etcd-io/raft are left out; set TEST_RAFT_SCRIPTS to their folder (see src/raft/README.md)",
+        isOptional: true,
+      }
+    : { type: "found", value: resolve(REFERENCE_FOLDER) };
 
 /** All scripts in a folder and below, in order. */
 export function findScripts(folder: string): string[] {

@@ -1,7 +1,7 @@
 import { basename, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Environment } from "./datadriven.ts";
-import { findScripts, hasReference, OWN_SCRIPTS, REFERENCE_SCRIPTS, runFile } from "./script-files.ts";
+import { findScripts, OWN_SCRIPTS, referenceScripts, runFile } from "./script-files.ts";
 
 /** Declares a test for each script of this environment, both our own and those of etcd-io/raft. */
 export function testScripts(environment: Environment): void {
@@ -23,11 +23,12 @@ export function testScripts(environment: Environment): void {
     });
   });
 
-  if (!hasReference) return;
+  // `npm test` skips nothing on an ordinary machine, so it is raft-scripts.slow.test.ts that reports their absence.
+  if (referenceScripts.type === "missing") return;
+  const references = scripts(referenceScripts.value);
   describe(`the reference's ${environment.name} scripts`, () => {
-    test("are found if the folder of reference scripts exists", () =>
-      expect(scripts(REFERENCE_SCRIPTS)).not.toEqual([]));
-    test.each(scripts(REFERENCE_SCRIPTS))("$name", ({ file }) => {
+    test("are found in TEST_RAFT_SCRIPTS", () => expect(references).not.toEqual([]));
+    test.each(references)("$name", ({ file }) => {
       const { printed, expected } = collectDifferences(file);
       expect(printed).toEqual(expected);
     });
