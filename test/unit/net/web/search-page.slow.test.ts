@@ -28,6 +28,10 @@ test.for([
   ["proxies", /^reference\/proxy$/],
   ["kuberntes", /kubernetes/],
   ["how do I add a member?", /^bootstrap\/members#add-a-member$/],
+  ["grow cluster from 3 to 5", /^bootstrap\/members#/],
+  ["use my own certificate", /^reference\/https#.*own-certificate$/],
+  ["IPv6", /^host\/lan#.*ipv6/],
+  ["token ttl", /^reference\/tokens#how-long/],
   ["what is a front end", /^start\/how-it-works#:front-end$/],
   ["listen tcp 127.0.0.1:2380: bind: address already in use", /#bind-address-already-in-use$/],
   [
