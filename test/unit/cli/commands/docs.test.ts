@@ -28,7 +28,11 @@ test("no page is printed with a test's comment, a callout's marker or a relative
 test.each([
   ["lost-quorum", undefined, "did you mean cluster/lost-quorum?"],
   ["../package", undefined, "`quorate docs` lists the pages"],
-  ["split-brain", undefined, "a search for it finds `quorate docs cluster/lost-quorum split-brain-two-clusters`"],
+  [
+    "split-brain",
+    undefined,
+    "a search for it finds `quorate docs cluster/lost-quorum split-brain-two-clusters`",
+  ],
   ["xyzzyxyzzy", undefined, /^there is no page "xyzzyxyzzy"; `quorate docs` lists the pages$/],
   ["bootstrap/members", "add", ", add-a-member"],
 ])("the unknown page or section %s %s is rejected with a hint", async (page, section, hint) => {

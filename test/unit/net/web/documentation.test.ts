@@ -54,7 +54,8 @@ test("every documentation page stays below 60 KB with its styles and scripts", a
 });
 
 test("a page is rendered once", async () => {
-  const fetchText = async () => (await documentation.respond("http://node/ui/docs/internals/node", ownLane)).text();
+  const fetchText = async () =>
+    (await documentation.respond("http://node/ui/docs/internals/node", ownLane)).text();
   const first = await fetchText();
   const reads = vi.spyOn(getDocuments(), "get");
   onTestFinished(() => reads.mockRestore());

@@ -18,7 +18,8 @@ export const referenceScripts: Found<string> =
   REFERENCE_FOLDER === ""
     ? {
         type: "missing",
-        reason: "the scripts of etcd-io/raft are left out; set TEST_RAFT_SCRIPTS to their folder (see src/raft/README.md)",
+        reason:
+          "the scripts of etcd-io/raft are left out; set TEST_RAFT_SCRIPTS to their folder (see src/raft/README.md)",
         isOptional: true,
       }
     : { type: "found", value: resolve(REFERENCE_FOLDER) };
