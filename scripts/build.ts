@@ -20,7 +20,10 @@ const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 const ERRORS = "src/lib/errors.ts";
 /** They also share the switch that makes messages name flags instead of the API's options. */
 const SETTING_NAME = "src/lib/flags/setting-name.ts";
-/** The commands that scripts call in loops, each with the modules that it loads on demand in its usual run. */
+/**
+ * The commands that scripts call in loops, each with the modules that it loads on demand in its usual run. Any other command
+ * loads a whole group for a single module in it, so a large command such as `doctor` must not be listed here.
+ */
 const QUICK_COMMANDS = {
   ctl: [
     "src/cli/commands/ctl.ts",
@@ -29,7 +32,6 @@ const QUICK_COMMANDS = {
     "src/etcd-api/client/grpc-client.ts",
   ],
   new: ["src/cli/commands/new.ts"],
-  doctor: ["src/cli/commands/doctor.ts"],
 };
 /** All bundles share one copy of the S3 library. */
 const S3 = "src/backup/s3/s3-destination.ts";
