@@ -33,6 +33,7 @@ export class DiskSnapshot {
     const { committed } = this.#state;
     for (const disk of this.#disks) disk.putBack();
     for (let entry = cluster.committed; entry !== committed && entry.previous; entry = entry.previous) {
+      cluster.abandonedEntries.add(entry);
       if (entry.write === entry.previous.write) continue;
       cluster.abandonedAt.set(entry.write, world.date);
       cluster.committedAtMs.delete(entry.revision);

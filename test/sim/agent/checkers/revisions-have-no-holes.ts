@@ -42,6 +42,14 @@ async function checkRevision(world: World, backups: readonly Backup[], wanted: E
     reach === undefined || isCompacted ? backup.last : await applyPieces(world, folder, backup, revision);
   // After a rollback, both histories can have this revision. rollbacks-are-noticed.ts judges the choice between them.
   if (findAbandonment(backup.cluster, restored) !== undefined) return;
+  if (isCompacted && isCompactionAbandoned(backup, revision)) return;
   if (isCompacted) fail(`uses ${chosen.name}, in which it is compacted`);
   else if (restored.write !== wanted.write) fail(`has write ${restored.write} instead of ${wanted.write}`);
+}
+
+/** Whether a rollback has undone the backup's compaction of this revision. It need not have undone any write. */
+function isCompactionAbandoned({ cluster, last }: Backup, revision: number): boolean {
+  const isKept = (entry: Entry): boolean =>
+    entry.compactRevision > revision && !cluster.abandonedEntries.has(entry);
+  return findEntry(last, isKept) === undefined;
 }

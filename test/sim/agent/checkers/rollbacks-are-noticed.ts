@@ -55,7 +55,9 @@ export function checkHistory(
   const { time } = request;
   if (cluster.abandonedAt.size === 0) {
     // An old copy of a disk looks like a disk that was put back, even if it has never been started.
-    const hasReason = world.hasHadWrongClock || world.faults.counts.copied > 0 || cluster.hasRunCopy;
+    const looksRolledBack = world.hasHadWrongClock || world.faults.counts.copied > 0 || cluster.hasRunCopy;
+    // A plan only sees that entries are missing. They may have changed users or leases, which raises no revision.
+    const hasReason = looksRolledBack || cluster.abandonedEntries.size > 0;
     world.check(hasReason || !output.includes("rolled back"), NAME, "a plan warns of a rollback without one");
     return undefined;
   }

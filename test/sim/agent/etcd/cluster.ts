@@ -17,6 +17,8 @@ export class Cluster {
   readonly committedAtMs = new Map<number, number>();
   /** The time of day at which a rollback of all disks has undone an acknowledged write, by the write's number. */
   readonly abandonedAt = new Map<number, number>();
+  /** All entries that a rollback has undone. Some have no client's write, such as those of an election or a compaction. */
+  readonly abandonedEntries = new Set<Entry>();
   /** Rises with each change of a user or a role. */
   authRevision = 1;
   /** Undefined for a cluster that the token's founders have started. */

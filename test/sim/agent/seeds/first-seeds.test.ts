@@ -18,3 +18,10 @@ test.each(SEEDS)("the simulated cluster of seed %i runs without a violation", as
 test("the seeds above stay below the ceiling of every excuse", () => {
   expect(findOverusedExcuses(report)).toEqual([]);
 });
+
+test.each([
+  ["an election", 690154251],
+  ["a compaction", 53286021],
+])("a rollback that undoes %s, but no write before it, counts as a rollback", async (_, seed) => {
+  expect((await runAgentSeed(seed)).failure).toBeUndefined();
+});
