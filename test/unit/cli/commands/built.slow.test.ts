@@ -91,3 +91,14 @@ test.runIf(process.platform === "linux")(
       expect(basename(path)).toMatch(/^v[\d.]+-\w+-\w+$/);
   },
 );
+
+test.each(["ctl snapshot status missing.db", "token --help"])(
+  "`%s` does not load doctor's code along with a module that they share",
+  async (command) => {
+    const { stderr } = await run("env", [DEBUG, join(install(), "bin/quorate"), ...command.split(" ")]);
+    const files = new Set(stderr.match(/(?<=for ESM )file:\S+?\.js\b/g));
+    expect(files.size).toBeGreaterThan(3);
+    const bytes = [...files].reduce((sum, url) => sum + statSync(new URL(url)).size, 0);
+    expect(bytes).toBeLessThan(1_000_000);
+  },
+);
