@@ -1,4 +1,4 @@
-/** What it costs to follow running clusters, beside an HAProxy that checks each member as often. */
+/** Measures the cost of following running clusters, beside an HAProxy that checks each member as often. */
 import { setTimeout as delay } from "node:timers/promises";
 import { runInParallel } from "#bench/keep-alive-client.ts";
 import { checkAtLeast, checkEqual } from "#bench/load/check.ts";

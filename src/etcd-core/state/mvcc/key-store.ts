@@ -24,7 +24,7 @@ const FIRST_REVISION = 1;
  * this many keys.
  */
 const KEYS_PER_COUNTED_BYTE = 32;
-/** What a `StepMeter` is charged for reading a value from the backend, on top of the value's size. */
+/** Reading a value from the backend charges a `StepMeter` this much, on top of the value's size. */
 export const READ_BYTES = 2048;
 
 /** One change of one key, as input for watches. */

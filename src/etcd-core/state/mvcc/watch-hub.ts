@@ -37,7 +37,7 @@ const MATCHES = { freePerChange: 8, max: 131_072 };
  * slice.
  */
 const SLICE_EVENTS = 1_000_000;
-/** What a `StepMeter` is charged for reading and encoding a change, on top of the change's size. */
+/** Reading and encoding a change charges a `StepMeter` this much, on top of the change's size. */
 const CHANGE_BYTES = 1024;
 
 /** A client stream that receives events. Its callbacks may create or cancel watches. */
