@@ -12,7 +12,6 @@
 
 import { randomInt } from "node:crypto";
 import { LRUCache } from "lru-cache";
-import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { fnvHashText } from "#lib/bytes/fnv.ts";
 import type { RRset } from "../rules/dns/dns-records.ts";
 import { findFirstExpiry, type ZonePart } from "./lookup.ts";
@@ -85,8 +84,7 @@ export class DnsCache {
   putRecords(key: string, parts: readonly ZonePart[], { scope, generation }: Version): void {
     const size = parts.reduce((sum, part) => sum + measurePart(part), OVERHEAD_BYTES.cluster + key.length);
     const expiresAt = findFirstExpiry(parts);
-    // The records' names were cut from the members' registrations, which they would otherwise keep in memory.
-    this.#put(key, { scope, generation, expiresAt, answer: undefined, parts: copyStrings(parts) }, size);
+    this.#put(key, { scope, generation, expiresAt, answer: undefined, parts }, size);
   }
 
   /** Call this before reading the registry, and store what you build from it with the result. */
@@ -143,14 +141,17 @@ function toAnswerKey(message: Buffer, { questionEnd, type }: QueryHead): string 
 function measurePart({ names, records }: ZonePart): number {
   let bytes = 0;
   for (const name of names) bytes += OVERHEAD_BYTES.name + name.length;
+  // The records of all services share one copy of a member's host name.
+  const texts = new Set<string>();
   for (const set of records) {
-    bytes += OVERHEAD_BYTES.set + set.name.length;
-    for (const data of set.data) bytes += OVERHEAD_BYTES.record + measureText(data);
+    bytes += OVERHEAD_BYTES.set + set.name.length + OVERHEAD_BYTES.record * set.data.length;
+    for (const data of set.data) texts.add(getText(data));
   }
+  for (const text of texts) bytes += text.length;
   return bytes;
 }
 
-function measureText(data: RRset["data"][number]): number {
-  if (typeof data === "string") return data.length;
-  return "target" in data ? data.target.length : JSON.stringify(data).length;
+function getText(data: RRset["data"][number]): string {
+  if (typeof data === "string") return data;
+  return "target" in data ? data.target : JSON.stringify(data);
 }

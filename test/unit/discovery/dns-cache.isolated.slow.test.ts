@@ -24,13 +24,13 @@ async function measureBytes(): Promise<number> {
   return heapUsed + arrayBuffers;
 }
 
-const buildShortValue = (n: number): string => `infra${n}=http://10.0.1.${n}:2380`;
+const buildShortValue = (n: number): string => `infra${n}=http://10.0.${n >> 8}.${n & 255}:2380`;
 
 test.each([
   ["the records of small clusters", 3000, buildShortValue, "nothing.", ["A"]],
-  ["the records of clusters with long URLs", 300, buildLongValue, "nothing.", ["A"]],
+  ["the records of clusters with long URLs", 400, buildLongValue, "nothing.", ["A"]],
   ["short answers", 1500, buildShortValue, "a1.", ["A", "AAAA", "TXT", "SRV", "NS", "MX", "ANY", "SOA"]],
-  ["long answers", 200, buildLongValue, "_etcd-server._tcp.", ["SRV"]],
+  ["long answers", 300, buildLongValue, "_etcd-server._tcp.", ["SRV"]],
 ])(
   "a cache that is full of %s takes about the memory that it was given",
   async (_title, count, toValue, prefix, types) => {
@@ -38,12 +38,16 @@ test.each([
     const domains = Array.from({ length: count }, (_value, at) => {
       const token = at.toString(16).padStart(32, "0");
       discovery.create(token, { size: 3 });
-      for (let n = 0; n < 3; n++) discovery.register(token, toValue(n));
+      // No two clusters have the same hosts, because V8 may keep only one copy of equal strings.
+      for (let n = 0; n < 3; n++) discovery.register(token, toValue(3 * at + n));
       return getTokenDomain(token);
     });
     const clusters = [...discovery.clusters.values()];
-    const byLabel = new Map(domains.map((domain, at) => [domain.split(".")[0], clusters[at]]));
-    discovery.findByLabel = (label) => Promise.resolve(byLabel.get(label));
+    const byLabel = new Map(
+      domains.map((domain, at) => [domain.split(".")[0], JSON.stringify(clusters[at])]),
+    );
+    // Each read parses a copy, as a store does, so that whatever the cache keeps of it is measured.
+    discovery.findByLabel = (label) => Promise.resolve(JSON.parse(byLabel.get(label) ?? ""));
     const zones = {
       zones: ["discovery.internal"],
       allowedDomains: [],
