@@ -40,7 +40,7 @@ const DIGIT_ZERO = 0x30;
 class Overflow extends Error {}
 
 export class MessageWriter {
-  #bytes: Uint8Array;
+  #bytes: Buffer;
   readonly #bytesMax: number;
   #at = DNS_HEADER_BYTES;
   #section = 0;
@@ -110,38 +110,36 @@ export class MessageWriter {
   #writeRecords(set: RRset): void {
     switch (set.type) {
       case "SRV":
-        for (const srv of set.data) this.#writeRecord(set, () => this.#writeSrv(srv));
-        return;
+        return this.#writeEach(set, set.data, (srv) => this.#writeSrv(srv));
       case "A":
-        for (const address of set.data) this.#writeRecord(set, () => this.#writeIpv4(address));
-        return;
+        return this.#writeEach(set, set.data, (address) => this.#writeIpv4(address));
       case "TXT":
-        for (const strings of set.data) this.#writeRecord(set, () => this.#writeTxt(strings));
-        return;
+        return this.#writeEach(set, set.data, (strings) => this.#writeTxt(strings));
       case "SOA":
-        for (const soa of set.data) this.#writeRecord(set, () => this.#writeSoa(soa));
-        return;
+        return this.#writeEach(set, set.data, (soa) => this.#writeSoa(soa));
       default:
-        for (const fields of toDns2Fields(set))
-          this.#writeRecord(set, () => this.#writeBytes(encodeWithDns2(set, fields)));
+        return this.#writeEach(set, toDns2Fields(set), (it) => this.#writeBytes(encodeWithDns2(set, it)));
     }
   }
 
-  #writeRecord({ name, type, ttl }: RRset, writeData: () => void): void {
-    this.#writeName(name);
-    this.#writeUint16(TYPE[type]);
-    this.#writeUint16(CLASS.IN);
-    this.#writeUint32(ttl);
-    const lengthAt = this.#reserve(2);
-    writeData();
-    this.#setUint16(lengthAt, this.#at - lengthAt - 2);
+  #writeEach<T>({ name, type, ttl }: RRset, values: readonly T[], writeData: (value: T) => void): void {
+    const lower = name.toLowerCase();
+    for (const value of values) {
+      this.#writeName(name, lower);
+      this.#writeUint16(TYPE[type]);
+      this.#writeUint16(CLASS.IN);
+      this.#writeUint32(ttl);
+      const lengthAt = this.#reserve(2);
+      writeData(value);
+      this.#setUint16(lengthAt, this.#at - lengthAt - 2);
+    }
   }
 
   #writeSrv({ priority, weight, port, target }: Srv): void {
     this.#writeUint16(priority);
     this.#writeUint16(weight);
     this.#writeUint16(port);
-    for (let from = 0; from < target.length;) from = this.#writeNextLabel(target, from);
+    this.#writeLabels(target, target.length);
     this.#writeUint8(0);
   }
 
@@ -159,7 +157,7 @@ export class MessageWriter {
   #writeTxt(strings: readonly string[]): void {
     for (const text of strings.length === 0 ? [""] : strings) {
       for (let from = 0; from === 0 || from < text.length; from += TXT_STRING_BYTES_MAX)
-        this.#writeString(text, from, Math.min(from + TXT_STRING_BYTES_MAX, text.length));
+        this.#writeString(text.slice(from, from + TXT_STRING_BYTES_MAX));
     }
   }
 
@@ -168,50 +166,48 @@ export class MessageWriter {
     this.#writeName(mname);
     for (const escaped of rname.split(/(?<!\\)\./)) {
       const label = escaped.replaceAll("\\.", ".");
-      this.#writeLabel(label, 0, label.length);
+      checkLabelLength(label.length);
+      this.#writeString(label);
     }
     this.#writeUint8(0);
     this.#serialAt = this.#at;
     for (const value of [serial, refresh, retry, expire, minimum]) this.#writeUint32(value);
   }
 
-  #writeName(name: string): void {
-    const lower = name.toLowerCase();
-    for (let from = 0; from < name.length; from = this.#writeNextLabel(name, from)) {
+  /** Writes the labels that no earlier name ends in, and then a pointer to the rest. */
+  #writeName(name: string, lower = name.toLowerCase()): void {
+    let from = 0;
+    let known: number | undefined;
+    for (; from < name.length; from = findLabelEnd(name, from) + 1) {
       const rest = lower.slice(from);
-      const known = this.#names.get(rest);
-      if (known !== undefined) {
-        this.#writeUint16(POINTER | known);
-        return;
-      }
-      if (this.#at < POINTER_REACH) {
-        this.#names.set(rest, this.#at);
-        this.#newNames.push(rest);
-      }
+      known = this.#names.get(rest);
+      if (known !== undefined) break;
+      if (this.#at + from >= POINTER_REACH) continue;
+      this.#names.set(rest, this.#at + from);
+      this.#newNames.push(rest);
     }
-    this.#writeUint8(0);
+    this.#writeLabels(name, from - 1);
+    if (known === undefined) this.#writeUint8(0);
+    else this.#writeUint16(POINTER | known);
   }
 
-  /** Writes the label that starts at `from`, and returns where the following one starts. */
-  #writeNextLabel(name: string, from: number): number {
-    const dot = name.indexOf(".", from);
-    const end = dot === -1 ? name.length : dot;
-    this.#writeLabel(name, from, end);
-    return end + 1;
+  /** Writes the labels before `end`. It copies their text at once, and then replaces each dot with a length. */
+  #writeLabels(name: string, end: number): void {
+    if (end <= 0) return;
+    const at = this.#reserve(1 + end);
+    this.#bytes.write(name, at + 1, end, "latin1");
+    for (let from = 0; from < end;) {
+      const length = findLabelEnd(name, from) - from;
+      this.#bytes[at + from] = checkLabelLength(length);
+      from += 1 + length;
+    }
   }
 
-  #writeLabel(text: string, from: number, end: number): void {
-    const length = end - from;
-    assert(length >= 1 && length <= 63, () => `invalid DNS label length of ${length} bytes`);
-    this.#writeString(text, from, end);
-  }
-
-  /** Writes a part of an ASCII text, after a byte with its length. */
-  #writeString(text: string, from: number, end: number): void {
-    let at = this.#reserve(1 + end - from);
-    const bytes = this.#bytes;
-    bytes[at++] = end - from;
-    for (let i = from; i < end; i++) bytes[at++] = text.charCodeAt(i);
+  /** Writes an ASCII text, after a byte with its length. */
+  #writeString(text: string): void {
+    const at = this.#reserve(1 + text.length);
+    this.#bytes[at] = text.length;
+    this.#bytes.write(text, at + 1, "latin1");
   }
 
   #writeBytes(bytes: Uint8Array): void {
@@ -248,10 +244,20 @@ export class MessageWriter {
 
   #grow(): void {
     if (this.#at > this.#bytesMax) throw new Overflow();
-    const grown = new Uint8Array(Math.min(2 * this.#at, this.#bytesMax));
+    const grown = Buffer.allocUnsafe(Math.min(2 * this.#at, this.#bytesMax));
     grown.set(this.#bytes);
     this.#bytes = grown;
   }
+}
+
+function findLabelEnd(name: string, from: number): number {
+  const dot = name.indexOf(".", from);
+  return dot === -1 ? name.length : dot;
+}
+
+function checkLabelLength(length: number): number {
+  assert(length >= 1 && length <= 63, () => `invalid DNS label length of ${length} bytes`);
+  return length;
 }
 
 /** Returns the data of one record. dns2 encodes a whole record, so this gives it the root as its owner, and cuts that off. */

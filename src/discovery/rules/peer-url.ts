@@ -4,6 +4,7 @@
  */
 
 import ipaddr from "ipaddr.js";
+import { IPV4_REGEX } from "valibot";
 import { joinHostPort } from "#lib/host-port.ts";
 import { isLoopbackHost } from "#lib/local-host.ts";
 import type { Scheme } from "./cluster.ts";
@@ -128,12 +129,8 @@ interface Host {
 }
 
 function readPlainHost(text: string): Host | undefined {
-  // Test the pattern first, because ipaddr.js builds an error with a stack trace for a host name, which is slow.
-  if (/^[\d.]+$/.test(text) && ipaddr.IPv4.isValidFourPartDecimal(text)) {
-    const address = ipaddr.IPv4.parse(text);
-    // Go rejects "010.0.0.1", because parsers disagree on whether it is octal.
-    return address.toString() === text ? { host: text, range: address.range() } : undefined;
-  }
+  // Like Go, the pattern rejects "010.0.0.1", because parsers disagree on whether it is octal.
+  if (IPV4_REGEX.test(text)) return { host: text, range: ipaddr.IPv4.parse(text).range() };
   const host = normalizeHostName(text);
   return host === undefined ? undefined : { host, range: undefined };
 }

@@ -1,5 +1,6 @@
 /** A member's URL as DNS can express it. Pure. */
 import ipaddr from "ipaddr.js";
+import { IPV4_REGEX } from "valibot";
 import { joinHostPort } from "#lib/host-port.ts";
 import type { Scheme } from "../cluster.ts";
 import { HOST_LABELS_MAX } from "./domain-name.ts";
@@ -33,9 +34,7 @@ function parseEndpoint(url: string): Endpoint | undefined {
     if (v6.includes("%") || !ipaddr.IPv6.isValid(v6)) return undefined;
     return { scheme, port, host: ipaddr.process(v6).toString(), isAddress: true };
   }
-  // Test the pattern first, because ipaddr.js builds an error with a stack trace for a host name, which is slow.
-  if (/^[\d.]+$/.test(host) && ipaddr.IPv4.isValidFourPartDecimal(host))
-    return { scheme, port, host, isAddress: true };
+  if (IPV4_REGEX.test(host)) return { scheme, port, host, isAddress: true };
   const name = host.replace(/\.$/, "");
   return name.split(".").length <= HOST_LABELS_MAX
     ? { scheme, port, host: name, isAddress: false }
