@@ -6,7 +6,7 @@ import { printProgress, type Run } from "../run.ts";
 
 /** There are so many rows that a round gets only this part of `--seconds`. */
 const ROUND_SHARE = 1 / 20;
-const WARM_UP_ROUNDS = 2;
+const WARM_UP_ROUNDS = { usual: 2, long: 10 };
 /** A contender gets no further round of a row after the time of this many rounds. Slow work varies little. */
 const ROUNDS_OF_TIME_MAX = 6;
 /** A start or a round that takes longer hangs. `Processes` gives up a little earlier, and then has the server's output. */
@@ -30,6 +30,8 @@ export interface Row {
   readonly unit?: Unit;
   /** Exactly this many rounds and no warm-up, for work that cannot be repeated or that starts new processes. */
   readonly rounds?: number;
+  /** Set for a steady load whose work is so slow that the usual warm-up would end before V8 has optimized its code. */
+  readonly needsLongWarmUp?: boolean;
 }
 
 /** Measures one round, which should last about `ms`. It throws if a response is wrong. */
@@ -93,10 +95,11 @@ export class Group {
     const roundMs = this.run.seconds * 1000 * ROUND_SHARE;
     const hasTime = (side: Side<T>): boolean =>
       row.rounds !== undefined || side.spentMs < ROUNDS_OF_TIME_MAX * roundMs;
+    const warmUpMs = WARM_UP_ROUNDS[row.needsLongWarmUp === true ? "long" : "usual"] * roundMs;
 
     for (const side of sides) await this.#attempt(side, side.contender.start);
     for (const side of row.rounds === undefined ? sides : []) {
-      await this.#measureRound(side, measure, WARM_UP_ROUNDS * roundMs);
+      await this.#measureRound(side, measure, warmUpMs);
       side.rounds.length = 0;
       side.spentMs = 0;
     }

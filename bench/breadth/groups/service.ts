@@ -13,11 +13,12 @@ import {
   prepareCertificate,
   startMember,
 } from "../contenders.ts";
-import type { Contender, Group, Measure } from "../group.ts";
+import type { Contender, Group, Measure, Row } from "../group.ts";
 import { repeat, repeatRequests, type Server, timeClients } from "../measures.ts";
 import { checkHealthOnNewConnections, scrapeMetrics } from "../requests.ts";
 
 const LARGE_CLUSTER = 9;
+const BUSY_V3 = `v3 discovery of ${MEMBERS}, 8 at once`;
 
 type Service = Server & { readonly isPlainEtcd?: boolean };
 
@@ -27,26 +28,26 @@ export async function compareService(group: Group): Promise<void> {
   for (const store of ["SQLite", "etcd"] as const) {
     const ours = listServices(group, store);
     const aim = store === "SQLite" ? 1 : undefined;
-    const withV2 = (title: string, measure: Measure<Server>, ownAim?: number) =>
-      group.compare({ title: `${title}, ${store} store`, aim: ownAim }, [...ours, rival], measure);
-    const withV3 = (title: string, measure: Measure<Service>, ownAim?: number) =>
-      group.compare({ title: `${title}, ${store} store`, aim: ownAim }, [...ours, etcd], measure);
-    // The load of the first row also warms up the code for the second, which sends few requests.
-    await withV2("v2 bootstraps, 32 at once", repeatV2Bootstraps(32));
-    await withV2("lone v2 bootstrap", repeatV2Bootstraps(1), aim);
-    await withV2("/new, 1 client", createTokens);
-    await withV3(`v3 discovery of ${MEMBERS}, 8 at once`, repeatV3Bootstraps(8, MEMBERS), aim);
-    await withV3(`lone v3 discovery of ${MEMBERS}`, repeatV3Bootstraps(1, MEMBERS), aim);
+    const withV2 = (row: Row, measure: Measure<Server>) =>
+      group.compare({ ...row, title: `${row.title}, ${store} store` }, [...ours, rival], measure);
+    const withV3 = (row: Row, measure: Measure<Service>) =>
+      group.compare({ ...row, title: `${row.title}, ${store} store` }, [...ours, etcd], measure);
+    // The load of each protocol's first row also warms up the code for its other rows, which send few requests.
+    await withV2({ title: "v2 bootstraps, 32 at once", needsLongWarmUp: true }, repeatV2Bootstraps(32));
+    await withV2({ title: "lone v2 bootstrap", aim }, repeatV2Bootstraps(1));
+    await withV2({ title: "/new, 1 client" }, createTokens);
+    await withV3({ title: BUSY_V3, aim, needsLongWarmUp: true }, repeatV3Bootstraps(8, MEMBERS));
+    await withV3({ title: `lone v3 discovery of ${MEMBERS}`, aim }, repeatV3Bootstraps(1, MEMBERS));
     if (store === "etcd") continue;
-    await withV3(`lone v3 discovery of ${LARGE_CLUSTER}`, repeatV3Bootstraps(1, LARGE_CLUSTER));
-    await withV3("/metrics", scrapeMetrics);
+    await withV3({ title: `lone v3 discovery of ${LARGE_CLUSTER}` }, repeatV3Bootstraps(1, LARGE_CLUSTER));
+    await withV3({ title: "/metrics" }, scrapeMetrics);
   }
 
   const certificate = prepareCertificate(group);
   const secure = [...listServices(group, "SQLite", certificate), createPlainEtcd(group, certificate)];
   await group.compare({ title: "TLS handshake" }, secure, checkHealthOnNewConnections);
-  const title = `v3 discovery of ${MEMBERS}, 8 at once, TLS`;
-  await group.compare({ title, aim: 1 }, secure, repeatV3Bootstraps(8, MEMBERS));
+  const row = { title: `${BUSY_V3}, TLS`, aim: 1, needsLongWarmUp: true };
+  await group.compare(row, secure, repeatV3Bootstraps(8, MEMBERS));
 }
 
 function createPlainEtcd(group: Group, certificate?: LazyCertificate): Contender<Service> {
