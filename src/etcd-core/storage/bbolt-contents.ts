@@ -4,7 +4,7 @@ import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { type BboltBucket, type BboltFile, layOutFile } from "../bbolt/writer.ts";
 import { BUCKETS, KEY_BUCKET } from "./backend.ts";
 import type { BackendContents } from "./contents.ts";
-import { encodeRevisionKey } from "./revision-key.ts";
+import { borrowRevisionKey, encodeRevisionKey } from "./revision-key.ts";
 
 /** Lays out a bbolt file. It reads `contents` twice: at once for the file size, and lazily for the pages. */
 export function buildBboltFile(contents: BackendContents): BboltFile {
@@ -24,7 +24,7 @@ function buildKeyBucket(contents: BackendContents): BboltBucket {
     },
     *items() {
       for (const { main, sub, isTombstone, value } of contents.revisions(0, "borrowed"))
-        yield { key: encodeRevisionKey(main, sub, isTombstone), value };
+        yield { key: borrowRevisionKey(main, sub, isTombstone), value };
     },
   };
 }

@@ -9,7 +9,7 @@ import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { type BackendBucket, BUCKETS, KEY_BUCKET, type StoredRevision } from "./backend.ts";
 import type { BackendContents } from "./contents.ts";
-import { decodeRevisionKey, encodeRevisionKey, FINISHED_COMPACTION } from "./revision-key.ts";
+import { borrowRevisionKey, decodeRevisionKey, FINISHED_COMPACTION } from "./revision-key.ts";
 
 type Revisions = Pick<BackendContents, "revisions" | "entries">;
 
@@ -39,7 +39,7 @@ function* readItems(
 ): Generator<readonly [key: Uint8Array, value: Uint8Array]> {
   if (bucket === KEY_BUCKET) {
     for (const { main, sub, isTombstone, value } of contents.revisions(0, "borrowed"))
-      yield [encodeRevisionKey(main, sub, isTombstone), value];
+      yield [borrowRevisionKey(main, sub, isTombstone), value];
     return;
   }
   for (const [key, value] of contents.entries(bucket))
@@ -80,7 +80,7 @@ export function computeKvHash(
 }
 
 function addRevision(crc: Crc, { main, sub, isTombstone, value }: StoredRevision): void {
-  crc.add(encodeRevisionKey(main, sub, isTombstone));
+  crc.add(borrowRevisionKey(main, sub, isTombstone));
   crc.add(value);
 }
 

@@ -10,11 +10,21 @@ const TOMBSTONE = 0x74;
 const KEY_BYTES = 17;
 
 export function encodeRevisionKey(main: number, sub: number, isTombstone: boolean): Uint8Array {
-  const key = new Uint8Array(isTombstone ? KEY_BYTES + 1 : KEY_BYTES);
+  return fillKey(new Uint8Array(isTombstone ? KEY_BYTES + 1 : KEY_BYTES), main, sub);
+}
+
+const BORROWED = { put: new Uint8Array(KEY_BYTES), tombstone: new Uint8Array(KEY_BYTES + 1) };
+
+/** Like `encodeRevisionKey`, for a scan: it allocates nothing, so the key is valid only until the next call. */
+export function borrowRevisionKey(main: number, sub: number, isTombstone: boolean): Uint8Array {
+  return fillKey(isTombstone ? BORROWED.tombstone : BORROWED.put, main, sub);
+}
+
+function fillKey(key: Uint8Array, main: number, sub: number): Uint8Array {
   writeNumber(key, 0, main);
   key[8] = SEPARATOR;
   writeNumber(key, 9, sub);
-  if (isTombstone) key[KEY_BYTES] = TOMBSTONE;
+  if (key.length > KEY_BYTES) key[KEY_BYTES] = TOMBSTONE;
   return key;
 }
 

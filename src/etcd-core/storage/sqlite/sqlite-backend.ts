@@ -24,7 +24,7 @@ import { RawFile } from "../transfer/raw-file.ts";
 import { BatchWriter } from "./batch.ts";
 import { RevisionCache } from "./revision-cache.ts";
 import { fromSqliteFailure } from "./sqlite-failure.ts";
-import { FileContents, openFile } from "./sqlite-file.ts";
+import { FileContents, freeSlice, openFile } from "./sqlite-file.ts";
 import { SqliteView } from "./sqlite-view.ts";
 import { ThreadCalls } from "./thread-calls.ts";
 import { ValueCache } from "./value-cache.ts";
@@ -210,12 +210,11 @@ export class SqliteBackend implements Backend {
     for (;;) {
       // The file has the older revisions, and the cache has all that the file lacks.
       const inFile = this.#file.readSliceFrom(from);
-      const slice = inFile.length > 0 ? inFile : this.#recent.slice(from, SLICE_PUTS);
+      const slice = inFile.revisions.length > 0 ? inFile.revisions : this.#recent.slice(from, SLICE_PUTS);
       const last = slice.at(-1);
       if (last === undefined) return;
       for (const revision of slice) if (!this.#isDeleted(revision.main, revision.sub)) yield revision;
-      // The values of a slice from the file share one buffer, which nothing else uses.
-      if (lifetime === "borrowed" && slice === inFile) (last.value.buffer as ArrayBuffer).transfer(0);
+      if (lifetime === "borrowed") freeSlice(inFile);
       from = { main: last.main, sub: last.sub + 1 };
     }
   }

@@ -8,6 +8,7 @@
 import { closeSync, openSync } from "node:fs";
 import Database from "better-sqlite3";
 import { assert, must } from "#lib/assert.ts";
+import { toPlainBytes } from "#lib/bytes/bytes.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import {
@@ -56,21 +57,25 @@ const LOG_BYTES_KEPT = 64 * 1024 * 1024;
 /** Scans read the table in slices of at most this many rows. */
 const SLICE_ROWS_MAX = 512;
 /**
- * A slice exceeds this size only if it has a single row. For larger blobs, the allocator asks the kernel for fresh pages
+ * The number of rows is chosen for slices of this size. For larger blobs, the allocator asks the kernel for fresh pages
  * each time, which doubles the time to read them.
  */
-const SLICE_BYTES_MAX = 120 * 1024;
+const SLICE_BYTES = 120 * 1024;
+/** When the values suddenly grow, a slice ends before it exceeds this size, unless it has a single row. */
+const SLICE_BYTES_MAX = 4 * SLICE_BYTES;
 
 /**
- * Aggregates a slice into one row, with the numbers as text and the values as one blob. A million revisions take 0.6 s
- * this way, 1.6 s row by row and 2.5 s with an iterator, mostly for allocations. Casting a blob to text and back
- * preserves its bytes in a UTF-8 database.
+ * Aggregates a slice into one row, with the numbers as text and the values as one blob, because returning each row
+ * takes several times as long, mostly for allocations. Casting a blob to text and back preserves its bytes in a UTF-8
+ * database. The slice is a range of row numbers, because a subquery with `LIMIT` would copy every row.
  */
-const ROWS = "FROM revision WHERE number >= ? ORDER BY number LIMIT ?";
-const VALUES = `SELECT CAST(group_concat(value, '') AS BLOB) FROM (SELECT value ${ROWS})`;
-/** The length is taken in the inner query, where SQLite need not read the value for it. */
-const NUMBERS = `SELECT max(number), group_concat(main), group_concat(mark), group_concat(bytes)
-  FROM (SELECT number, main, sub * 2 + tombstone AS mark, length(value) AS bytes ${ROWS})`;
+const ROWS = `FROM revision WHERE number >= :from AND number <= coalesce(
+  (SELECT number FROM revision WHERE number >= :from ORDER BY number LIMIT 1 OFFSET :rows - 1),
+  (SELECT max(number) FROM revision))`;
+const NUMBERS =
+  "max(number), group_concat(main), group_concat(sub * 2 + tombstone), group_concat(length(value))";
+/** Long values are left out, because the size of the blob must be limited before the lengths are known. */
+const SHORT_VALUES = "CAST(group_concat(iif(length(value) <= :shortBytes, value), '') AS BLOB)";
 
 /**
  * The values of some revisions, as one blob. They are given as a JSON object `{"main":sub}` whose names may repeat,
@@ -79,16 +84,24 @@ const NUMBERS = `SELECT max(number), group_concat(main), group_concat(mark), gro
 const LISTED_VALUES = `SELECT CAST(group_concat(revision.value, '') AS BLOB) FROM json_each(?) AS listed
   CROSS JOIN revision ON main = CAST(listed.key AS INTEGER) AND sub = listed.atom`;
 
-interface Slice {
+export interface Slice {
   readonly revisions: readonly StoredRevision[];
   /** The row number at which the next slice starts. */
   readonly next: number;
-  /** The memory of all values. */
-  readonly buffer?: ArrayBuffer;
+  /** The memory of all values, which nothing else uses. */
+  readonly buffers: readonly ArrayBuffer[];
+}
+
+const EMPTY_SLICE: Slice = { revisions: [], next: Number.MAX_SAFE_INTEGER, buffers: [] };
+
+interface Rows {
+  readonly from: number;
+  readonly rows: number;
 }
 
 type NoRows = readonly [last: null];
 type Numbers = readonly [last: number, mains: string, marks: string, lengths: string];
+type NumbersAndValues = readonly [...Numbers, shortValues: Buffer<ArrayBuffer> | null];
 
 /** Owner only, as in etcd, because the file holds credentials and private data. SQLite's log inherits the mode. */
 const MODE = 0o600;
@@ -178,8 +191,8 @@ export class FileContents implements BackendContents {
   readonly #listedValues: Database.Statement<[string], Buffer | null>;
   readonly #last: Database.Statement<[], RevisionId>;
   readonly #numberFrom: Database.Statement<[number, number], number>;
-  readonly #values: Database.Statement<[number, number], Buffer<ArrayBuffer>>;
-  readonly #sizes: Database.Statement<[number, number], Numbers | NoRows>;
+  readonly #rows: Database.Statement<[Rows & { readonly shortBytes: number }], NumbersAndValues | NoRows>;
+  readonly #sizes: Database.Statement<[Rows], Numbers | NoRows>;
   /**
    * The row limit for the next slice: the number of rows that would have filled the previous slice, but at most twice
    * as many as that slice had.
@@ -187,7 +200,7 @@ export class FileContents implements BackendContents {
   #sliceRows = SLICE_ROWS_MAX;
   readonly #item: Database.Statement<[string, Uint8Array], Buffer>;
   readonly #items: Database.Statement<[string], readonly [Buffer, Buffer]>;
-  /** Runs both queries of a slice in one transaction, so that a concurrent delete cannot come between them. */
+  /** Runs all queries of a slice in one transaction, so that a concurrent delete cannot come between them. */
   readonly #slice: (number: number) => Slice;
 
   /** @param beforeSlice May throw to cancel a scan. */
@@ -205,8 +218,9 @@ export class FileContents implements BackendContents {
         "SELECT number FROM revision WHERE (main, sub) >= (?, ?) ORDER BY main, sub LIMIT 1",
       )
       .pluck();
-    this.#values = db.prepare<[number, number], Buffer<ArrayBuffer>>(VALUES).pluck();
-    this.#sizes = db.prepare<[number, number], Numbers | NoRows>(NUMBERS).raw();
+    this.#rows = db.prepare(`SELECT ${NUMBERS}, ${SHORT_VALUES} ${ROWS}`);
+    this.#rows.raw();
+    this.#sizes = db.prepare<[Rows], Numbers | NoRows>(`SELECT ${NUMBERS} ${ROWS}`).raw();
     this.#item = db
       .prepare<[string, Uint8Array], Buffer>("SELECT value FROM item WHERE bucket = ? AND key = ?")
       .pluck();
@@ -238,10 +252,10 @@ export class FileContents implements BackendContents {
   }
 
   /** Returns one slice that starts at `from`. It is empty at the end of the table. */
-  readSliceFrom(from: RevisionId): readonly StoredRevision[] {
+  readSliceFrom(from: RevisionId): Slice {
     return withSqliteErrors(this.#path, () => {
       const first = this.#numberFrom.get(from.main, from.sub);
-      return first === undefined ? [] : this.#slice(first).revisions;
+      return first === undefined ? EMPTY_SLICE : this.#slice(first);
     });
   }
 
@@ -253,9 +267,7 @@ export class FileContents implements BackendContents {
       const slice = withSqliteErrors(this.#path, () => this.#slice(from));
       if (slice.revisions.length === 0) return;
       yield* slice.revisions;
-      // Free the slice now. The garbage collector would let dozens pile up, and each new slice would need fresh pages
-      // from the kernel.
-      if (lifetime === "borrowed") slice.buffer?.transfer(0);
+      if (lifetime === "borrowed") freeSlice(slice);
       next = slice.next;
     }
   }
@@ -264,7 +276,7 @@ export class FileContents implements BackendContents {
     for (let next = 0; ;) {
       this.#beforeSlice();
       const from = next;
-      const row = withSqliteErrors(this.#path, () => this.#sizes.get(from, SLICE_ROWS_MAX));
+      const row = withSqliteErrors(this.#path, () => this.#sizes.get({ from, rows: SLICE_ROWS_MAX }));
       if (row === undefined || row[0] === null) return;
       const columns = parseColumns(row);
       for (let at = 0; at < columns.lengths.length; at += 1) yield getSize(columns, at);
@@ -282,30 +294,49 @@ export class FileContents implements BackendContents {
     );
   }
 
-  #readSlice(number: number): Slice {
-    const row = this.#sizes.get(number, this.#sliceRows);
-    if (row === undefined || row[0] === null) return { revisions: [], next: number };
+  #readSlice(from: number): Slice {
+    const shortBytes = Math.floor(SLICE_BYTES_MAX / this.#sliceRows);
+    const row = this.#rows.get({ from, rows: this.#sliceRows, shortBytes });
+    if (row === undefined || row[0] === null) return EMPTY_SLICE;
     const columns = parseColumns(row);
-    const rows = countFittingRows(columns.lengths);
-    const bytes = this.#values.get(number, rows) ?? Buffer.alloc(0);
-    const values = new JoinedValues(bytes);
+    const joined = row[4] ?? Buffer.alloc(0);
+    const shortValues = new JoinedValues(joined);
+    const buffers = [joined.buffer];
     const revisions: StoredRevision[] = [];
-    for (let at = 0; at < rows; at += 1) {
+    let next = row[0] + 1;
+    let bytes = 0;
+    for (let at = 0; at < columns.lengths.length; at += 1) {
       const { main, sub, isTombstone, valueBytes } = getSize(columns, at);
-      revisions.push({ main, sub, isTombstone, value: values.take(valueBytes) });
+      if (at > 0 && bytes + valueBytes > SLICE_BYTES_MAX) {
+        next = must(this.#numberFrom.get(main, sub), () => `the revision ${main}/${sub} is not indexed`);
+        break;
+      }
+      bytes += valueBytes;
+      const value = valueBytes <= shortBytes ? shortValues.take(valueBytes) : this.#readLong(main, sub);
+      if (valueBytes > shortBytes) buffers.push(value.buffer as ArrayBuffer);
+      revisions.push({ main, sub, isTombstone, value });
     }
-    assert(values.isAtEnd, () => `the values from ${this.#path} do not have their stated lengths`);
-    const fittingRows = Math.floor((rows * SLICE_BYTES_MAX) / Math.max(bytes.length, 1));
-    this.#sliceRows = Math.max(1, Math.min(fittingRows, rows * 2, SLICE_ROWS_MAX));
-    const next = rows === columns.lengths.length ? row[0] + 1 : this.#findRowAfter(revisions);
-    return { revisions, next, buffer: bytes.buffer };
+    const isCut = revisions.length < columns.lengths.length;
+    assert(
+      isCut || shortValues.isAtEnd,
+      () => `the values from ${this.#path} do not have their stated lengths`,
+    );
+    const fittingRows = Math.floor((revisions.length * SLICE_BYTES) / Math.max(bytes, 1));
+    this.#sliceRows = Math.max(1, Math.min(fittingRows, revisions.length * 2, SLICE_ROWS_MAX));
+    return { revisions, next, buffers };
   }
 
-  /** Returns the number of the row after the last of `revisions`. */
-  #findRowAfter(revisions: readonly RevisionId[]): number {
-    const { main, sub } = must(revisions.at(-1), () => "a slice has no revisions");
-    return must(this.#numberFrom.get(main, sub + 1), () => `no revision follows ${main}/${sub}`);
+  #readLong(main: number, sub: number): Uint8Array {
+    return toPlainBytes(must(this.#value.get(main, sub), () => `the revision ${main}/${sub} is not indexed`));
   }
+}
+
+/**
+ * Frees the values of a slice. The garbage collector would let dozens of slices pile up, and each new one would need
+ * fresh pages from the kernel.
+ */
+export function freeSlice({ buffers }: Slice): void {
+  for (const buffer of buffers) buffer.transfer(0);
 }
 
 /** Splits a blob into plain views, which take a fraction of the time of a Buffer's `subarray`. */
@@ -340,19 +371,9 @@ export function readSqlite<T>(path: string, read: (contents: FileContents) => T)
   }
 }
 
-/** Returns how many of the rows fit into one slice, at least one. */
-function countFittingRows(lengths: readonly number[]): number {
-  let bytes = 0;
-  const beyond = lengths.findIndex((length) => {
-    bytes += length;
-    return bytes > SLICE_BYTES_MAX;
-  });
-  return beyond === -1 ? lengths.length : Math.max(beyond, 1);
-}
-
 type Columns = Readonly<Record<"mains" | "marks" | "lengths", readonly number[]>>;
 
-function parseColumns([, mains, marks, lengths]: Numbers): Columns {
+function parseColumns([, mains, marks, lengths]: Numbers | NumbersAndValues): Columns {
   return { mains: parseNumbers(mains), marks: parseNumbers(marks), lengths: parseNumbers(lengths) };
 }
 
