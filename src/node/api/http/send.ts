@@ -5,7 +5,7 @@ import type { Registry } from "@prometheus-io/client";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import type { BudgetAccount } from "#lib/limits/memory-budget.ts";
 import { Reservation, TINY_BYTES } from "#lib/limits/reservation.ts";
-import { getLane } from "#lib/limits/scheduler.ts";
+import { getLane, type Lane } from "#lib/limits/scheduler.ts";
 import { renderMetrics } from "#lib/metrics.ts";
 import { forgetRequest } from "#net/server/held-request.ts";
 import { cleanMuxPath, type RequestTarget } from "./go-path.ts";
@@ -143,11 +143,12 @@ export function redirectIfUnclean(
   return clean !== path;
 }
 
-/** The page at `/metrics`, for any method. */
-export async function buildMetricsResponse(registry: Registry): Promise<ApiResponse> {
-  return {
-    status: 200,
-    headers: ["Content-Type", registry.contentType],
-    body: await renderMetrics(registry),
-  };
+/** About how many characters of metrics are rendered in a millisecond. */
+const METRICS_CHARACTERS_PER_MS = 40_000;
+
+/** The page at `/metrics`, for any method. @param lane The scraper's lane. */
+export async function buildMetricsResponse(registry: Registry, lane?: Lane): Promise<ApiResponse> {
+  const body = await renderMetrics(registry);
+  lane?.spendAllowance(body.length / METRICS_CHARACTERS_PER_MS);
+  return { status: 200, headers: ["Content-Type", registry.contentType], body };
 }

@@ -120,10 +120,11 @@ export class V2Api {
           ...createV2Routes(node, store, authorizer, logger),
         ]
       : [...v3Health, ["/v2/*", createV2Disabled(logger)]];
-    this.#metricsRouter = createRouter([["/metrics", () => buildMetricsResponse(registry)], ...v3Health]);
+    const serveMetrics: Handler = ({ lane }) => buildMetricsResponse(registry, lane);
+    this.#metricsRouter = createRouter([["/metrics", serveMetrics], ...v3Health]);
     this.#clientRouter = createRouter([
       ["/version", createVersion(node)],
-      ["/metrics", () => buildMetricsResponse(registry)],
+      ["/metrics", serveMetrics],
       ["/config/local/log", createLogLevelHandler(options.setLogLevel, logger)],
       ...apiRoutes,
     ]);

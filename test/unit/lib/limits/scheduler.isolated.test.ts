@@ -512,3 +512,10 @@ test("requests that have waited for a slot never have to rest for a light client
   for (const lane of [resumedLane, other]) lane.charge(100);
   expect([resumedLane.client.usage.isHeavy, other.client.usage.isHeavy]).toEqual([false, true]);
 });
+
+test("work in a shared lane makes its client heavy, and is not counted a second time", () => {
+  const lane = new Lane(newAddress());
+  const { usedMs } = schedulerStats;
+  lane.spendAllowance(100);
+  expect([lane.client.usage.isHeavy, schedulerStats.usedMs]).toEqual([true, usedMs]);
+});
