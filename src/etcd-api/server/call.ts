@@ -240,7 +240,11 @@ export class GrpcCall
     return this.writeEncoded(message);
   }
 
-  writeEncoded(message: Uint8Array): boolean {
+  get unsentBytes(): number {
+    return this.out.queuedBytes + this.#compressingBytes;
+  }
+
+  writeEncoded(message: EncodedMessage): boolean {
     const { out, connection } = this;
     if (this.#isHandled) return true;
     if (out.queuedBytes > STREAM_BYTES_MAX || connection.socket.destroyed) {
@@ -250,7 +254,7 @@ export class GrpcCall
     this.#send(message);
     this.reservation?.recordWrite(message.length);
     connection.scheduleFlush();
-    const unsentBytes = out.queuedBytes + this.#compressingBytes;
+    const { unsentBytes } = this;
     if (unsentBytes <= WRITE_BYTES_FREE) return true;
     if (unsentBytes < WRITE_BYTES_MAX) return this.checkRoom(USUAL_BYTES);
     this.#wantsDrain = true;

@@ -68,7 +68,9 @@ export interface ServerStream<Request, Response> {
    */
   write(message: Response): boolean;
   /** Like `write` for an encoded message, so that an event for a thousand watchers is encoded once. */
-  writeEncoded(message: Uint8Array): boolean;
+  writeEncoded(message: EncodedMessage): boolean;
+  /** How far back the stream may still refer to the `Pieces` that were written to it. */
+  readonly unsentBytes: number;
   /** Whether a message of about this size may be built now. After false, `onDrain` fires when there is room. */
   checkRoom(bytes: number): boolean;
   /** Fires each time writing may continue after `write` returned false. */
@@ -225,8 +227,12 @@ class TypedStream<Request, Response> implements PacedStream<Request, Response> {
     return this.#bytes.writeEncoded(this.#encode(message));
   }
 
-  writeEncoded(message: Uint8Array): boolean {
+  writeEncoded(message: EncodedMessage): boolean {
     return this.#bytes.writeEncoded(message);
+  }
+
+  get unsentBytes(): number {
+    return this.#bytes.unsentBytes;
   }
 
   checkRoom(bytes = USUAL_BYTES): boolean {

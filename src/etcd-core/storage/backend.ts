@@ -124,10 +124,12 @@ export interface Backend {
 /** A point-in-time view of the backend, read off the main thread. It closes after one idle minute. */
 export interface BackendView {
   /**
-   * Streams the equivalent bbolt file. `chunks` stays readable after the view is closed.
+   * Streams the equivalent bbolt file. Once it has resolved, `chunks` stays readable after the view is closed.
+   * @param onStart May get the same stream earlier, while the view is still being read. Its `chunks` then throw any
+   * later error too.
    * @throws EnvironmentError backend_read, disk_full.
    */
-  streamBboltFile(): Promise<BboltStream>;
+  streamBboltFile(onStart?: (stream: BboltStream) => void): Promise<BboltStream>;
   /**
    * Streams the SQLite file, including its free pages. Only a backend in SQLite has this method.
    * @throws EnvironmentError disk_full, view_too_old …, also while it streams.

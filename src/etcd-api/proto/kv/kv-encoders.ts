@@ -23,6 +23,7 @@ import {
   type ResponseHeader,
   type TxnRequest,
 } from "../gen/rpc_pb.ts";
+import { Pieces } from "../pieces.ts";
 import { Slab } from "../slab.ts";
 import { getFieldSize, Writer } from "../wire.ts";
 import type { KeyFields } from "./kv-decoders.ts";
@@ -76,12 +77,14 @@ export function encodeRangeValues(kvs: readonly Uint8Array[]): Uint8Array {
   return SLABS.responses.copy(writer.view());
 }
 
-/** Encodes a SnapshotResponse. The library would copy the blob three times. */
-export function encodeSnapshotPart(remainingBytes: number, blob: Uint8Array, version: string): Uint8Array {
+/** Encodes a SnapshotResponse, which refers to a long blob. The library would copy the blob three times. */
+export function encodeSnapshotPart(remainingBytes: number, blob: Uint8Array, version: string): Pieces {
+  const pieces = new Pieces();
   if (remainingBytes !== 0) writer.uint(2, remainingBytes);
-  writeBytes(3, blob);
-  writeBytes(4, encodeRawText(version));
-  return writer.finish();
+  pieces.appendRaw(writer.view());
+  if (blob.length > 0) pieces.appendField(3, blob);
+  if (version !== "") pieces.appendField(4, encodeRawText(version));
+  return pieces;
 }
 
 /** Encodes any log entry that has a header and one request. */

@@ -3,7 +3,6 @@
  * very small or quorate's files have been upgraded (`isUpgraded`).
  */
 
-import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { nanoid } from "nanoid";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
@@ -12,13 +11,19 @@ import type { BackendView, BboltStream, SqliteStream } from "../backend.ts";
 import { getGenerationPath } from "../generations.ts";
 import { markStandalone } from "../transfer/file-header.ts";
 import type { RawFile } from "../transfer/raw-file.ts";
+import { type CopyProgress, GrowingFile } from "./growing-file.ts";
 import { wrapSqliteError } from "./sqlite-failure.ts";
-import { ThreadCalls, type ThreadReply } from "./thread-calls.ts";
-import { type ViewCommand, type ViewData, ViewReader, type ViewRequest } from "./view-reader.ts";
+import { ThreadCalls } from "./thread-calls.ts";
+import {
+  type ViewCommand,
+  type ViewData,
+  type ViewMessage,
+  ViewReader,
+  type ViewRequest,
+} from "./view-reader.ts";
 import { BARRIER, BARRIER_CHECKPOINTED, BARRIER_GENERATION, BARRIER_STATE } from "./writer-protocol.ts";
 
-const CHUNK_BYTES = 512 * 1024;
-/** The chunks of a file that is read in place are larger, because each needs a round trip to the view's thread. */
+/** The chunks of a file that is read in place are large, because each needs a round trip to the view's thread. */
 const IN_PLACE_BYTES = 2 * 1024 * 1024;
 
 export class SqliteView implements BackendView {
@@ -26,6 +31,8 @@ export class SqliteView implements BackendView {
   readonly #barrier: Int32Array;
   readonly #send: (command: ViewCommand) => void;
   readonly #calls = new ThreadCalls<number>();
+  /** The listeners for the copies that are being written, by their paths. */
+  readonly #copies = new Map<string, (progress: CopyProgress) => void>();
   readonly #onClose: () => void;
   readonly #rawFile: RawFile | undefined;
   #isClosed = false;
@@ -42,9 +49,12 @@ export class SqliteView implements BackendView {
     this.#folder = data.folder;
     this.#barrier = new Int32Array(data.barrier);
     this.#onClose = onClose;
-    const settle = (reply: ThreadReply<number>): void => this.#calls.settle(reply);
+    const receive = (message: ViewMessage): void => {
+      if ("call" in message) this.#calls.settle(message);
+      else this.#copies.get(message.path)?.(message);
+    };
     if (thread === "main") {
-      const reader = new ViewReader(data, settle);
+      const reader = new ViewReader(data, receive);
       this.#send = (command) => reader.handle(command);
       return;
     }
@@ -52,7 +62,7 @@ export class SqliteView implements BackendView {
     this.#rawFile = rawFile?.retain();
     // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
     this.#send = (command) => worker.postMessage(command);
-    worker.on("message", settle);
+    worker.on("message", receive);
     // A view only reads, so the node can continue without it. Closing it releases the writer from the barrier.
     worker.on("error", (cause) => {
       this.#failure = new EnvironmentError(
@@ -66,8 +76,8 @@ export class SqliteView implements BackendView {
     });
   }
 
-  streamBboltFile(): Promise<BboltStream> {
-    return this.#streamCopy("bbolt");
+  streamBboltFile(onStart?: (stream: BboltStream) => void): Promise<BboltStream> {
+    return this.#streamCopy("bbolt", onStart);
   }
 
   async streamSqliteFile(): Promise<SqliteStream> {
@@ -101,17 +111,25 @@ export class SqliteView implements BackendView {
   }
 
   /** Writes a temporary file and streams that, so that a slow receiver does not block SQLite's checkpoints. */
-  async #streamCopy(type: "bbolt" | "sqlite"): Promise<BboltStream> {
+  async #streamCopy(type: "bbolt" | "sqlite", onStart?: (stream: BboltStream) => void): Promise<BboltStream> {
     // Start-up removes leftover files with this prefix; see `write-file.ts`.
     const path = join(this.#folder, `tmp-${nanoid(8)}.snapshot`);
+    const file = new GrowingFile(path);
+    const chunks = file.read();
+    this.#copies.set(path, (progress) => {
+      const isFirst = progress.written === 0;
+      // If the file cannot be opened, `chunks` and the last `advance` throw that error.
+      file.advance(progress).catch(() => {});
+      if (isFirst) onStart?.({ size: progress.size, chunks });
+    });
     try {
-      const size = await this.#call({ type, path });
-      const file = await open(path, "r");
-      await rm(path);
-      return { size, chunks: file.createReadStream({ highWaterMark: CHUNK_BYTES }) };
-    } catch (error) {
-      await rm(path, { force: true });
-      throw wrapSqliteError(path, error);
+      const size = await this.#call({ type, path }).finally(() => this.#copies.delete(path));
+      await file.advance({ size, written: size });
+      return { size, chunks };
+    } catch (cause) {
+      const error = wrapSqliteError(path, cause);
+      await file.fail(error);
+      throw error;
     }
   }
 

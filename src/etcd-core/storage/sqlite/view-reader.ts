@@ -1,8 +1,9 @@
 /** The reading side of a view. It holds a read transaction at one commit and scans the database on request. */
 
-import { closeSync, fdatasyncSync, openSync, statSync } from "node:fs";
-import { rm, writeFile } from "node:fs/promises";
+import { closeSync, fdatasyncSync, openSync, statSync, writeFileSync } from "node:fs";
+import { open, rm } from "node:fs/promises";
 import { dirname } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import type Database from "better-sqlite3";
 import { unreachable } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -11,6 +12,7 @@ import { Pacer } from "#lib/limits/pacer.ts";
 import { buildBboltFile } from "../bbolt-contents.ts";
 import { getGenerationPath } from "../generations.ts";
 import { computeBackendHash, computeKvHash } from "../hashes.ts";
+import type { CopyProgress } from "./growing-file.ts";
 import { type SqliteFailure, toSqliteFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile, PAGE_BYTES } from "./sqlite-file.ts";
 import type { ThreadReply } from "./thread-calls.ts";
@@ -38,6 +40,11 @@ export type ViewRequest =
 
 export type ViewCommand = (ViewRequest & { readonly call: number }) | { readonly type: "close" };
 
+/** The progress of a bbolt file is reported once the file exists, and after each chunk. */
+export type ViewMessage = ThreadReply<number> | (CopyProgress & { readonly path: string });
+
+type Send = (message: ViewMessage) => void;
+
 /** An idle view closes after this time, because SQLite's log grows while a view is open. */
 const IDLE_MS = 60_000;
 
@@ -64,7 +71,7 @@ const CLOSED = new EnvironmentError(
 
 export class ViewReader {
   readonly #barrier: Int32Array;
-  readonly #send: (reply: ThreadReply<number>) => void;
+  readonly #send: Send;
   /** The open view, or the reason why there is none. */
   #state: FileView | SqliteFailure;
   #running = 0;
@@ -76,7 +83,7 @@ export class ViewReader {
   #diskCheck: NodeJS.Timeout | undefined;
 
   /** Blocks until the writer has reached the barrier, which it does after it has committed all earlier writes. */
-  constructor({ folder, barrier }: ViewData, send: (reply: ThreadReply<number>) => void) {
+  constructor({ folder, barrier }: ViewData, send: Send) {
     this.#barrier = new Int32Array(barrier);
     this.#send = send;
     Atomics.wait(this.#barrier, BARRIER_STATE, BARRIER.requested);
@@ -122,7 +129,7 @@ export class ViewReader {
     const isPaced = request.type === "hashKv" && request.isCompaction;
     this.#pause = isPaced ? startPacing(this.#barrier) : undefined;
     try {
-      return { call, value: await view.execute(request) };
+      return { call, value: await view.execute(request, this.#send) };
     } catch (error) {
       return { call, failure: toSqliteFailure(view.path, error) };
     } finally {
@@ -196,10 +203,10 @@ class FileView {
     this.#logBytesAtStart = this.#measureLog();
   }
 
-  execute(request: ViewRequest): number | Promise<number> {
+  execute(request: ViewRequest, send: Send): number | Promise<number> {
     switch (request.type) {
       case "bbolt":
-        return writeBbolt(this.#contents, request.path);
+        return writeBbolt(this.#contents, request.path, send);
       case "sqlite":
         return this.#writeSqlite(request.path);
       case "renew":
@@ -245,18 +252,24 @@ class FileView {
 }
 
 /** Writes a bbolt file and returns its size. The file is temporary, so it is not synced. */
-async function writeBbolt(contents: FileContents, path: string): Promise<number> {
+async function writeBbolt(contents: FileContents, path: string, send: Send): Promise<number> {
   const { size, chunks } = buildBboltFile(contents);
-  await writeTemporary(path, size, () => writeFile(path, freeEach(chunks()), { flag: "wx", mode: 0o600 }));
+  await writeTemporary(path, size, async () => {
+    await using file = await open(path, "wx", 0o600);
+    let written = 0;
+    send({ path, size, written });
+    for (const chunk of chunks()) {
+      // A round trip to Node's thread pool would take longer than the write.
+      writeFileSync(file.fd, chunk);
+      written += chunk.length;
+      send({ path, size, written });
+      // Free the chunk, so that its memory is used again long before a garbage collection.
+      (chunk.buffer as ArrayBuffer).transfer(0);
+      // This may be the main thread.
+      await setImmediate();
+    }
+  });
   return size;
-}
-
-/** Frees each chunk when the next is requested, so that its memory is used again long before a garbage collection. */
-function* freeEach(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
-  for (const chunk of chunks) {
-    yield chunk;
-    (chunk.buffer as ArrayBuffer).transfer(0);
-  }
 }
 
 /**

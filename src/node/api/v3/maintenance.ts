@@ -192,7 +192,7 @@ async function sendSnapshot(
     logger.info({ "total-bytes": size }, "sending database snapshot to client");
     const hash = createHash("sha256");
     let sent = 0;
-    for await (const blob of splitIntoBlobs(chunks)) {
+    for await (const blob of splitIntoBlobs(freeWhenSent(chunks, writer))) {
       if (!call.lane.takeTurn()) await call.lane.nextTurn();
       sent += blob.length;
       hash.update(blob);
@@ -210,6 +210,24 @@ async function sendSnapshot(
     throw error instanceof RpcError
       ? error
       : new RpcError(Code.unknown, getErrorMessage(error), { cause: error });
+  }
+}
+
+/**
+ * Frees each chunk once the stream has sent it. Left to the garbage collector, every dozen megabytes would start a
+ * collection of the whole heap.
+ */
+async function* freeWhenSent(
+  chunks: AsyncIterable<Uint8Array>,
+  writer: PacedWriter<SnapshotPart>,
+): AsyncGenerator<Uint8Array, void> {
+  let previous: Uint8Array | undefined;
+  for await (const chunk of chunks) {
+    yield chunk;
+    // All of this chunk has been written after the previous one, except for less than a blob.
+    if (writer.unsentBytes <= chunk.length - BLOB_BYTES)
+      (previous?.buffer as ArrayBuffer | undefined)?.transfer(0);
+    previous = chunk;
   }
 }
 

@@ -1,5 +1,6 @@
 /** Writes to a stream only as fast as the client reads. */
 
+import type { EncodedMessage } from "#etcd-api/proto/pieces.ts";
 import type { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerCall, ServerStream } from "#etcd-api/server/service.ts";
 import { toRpcStatus } from "#etcd-api/server/to-rpc-status.ts";
@@ -41,6 +42,11 @@ export class PacedWriter<Response> implements OpenStream {
     stream.call.onCancel(() => this.#close());
   }
 
+  /** See `ServerStream.unsentBytes`. */
+  get unsentBytes(): number {
+    return this.#stream.unsentBytes;
+  }
+
   /** Whether a response of this size may be built now. If not, call `waitForDrain`. */
   hasRoom(bytes: number): boolean {
     return !this.isClosed && this.#stream.checkRoom(bytes);
@@ -52,7 +58,7 @@ export class PacedWriter<Response> implements OpenStream {
   }
 
   /** Like `send`, for an encoded response. */
-  sendEncoded(response: Uint8Array): Promise<boolean> {
+  sendEncoded(response: EncodedMessage): Promise<boolean> {
     return this.#pace(() => this.#stream.writeEncoded(response));
   }
 

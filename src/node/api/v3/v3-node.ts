@@ -117,7 +117,7 @@ export interface KvHash {
 export interface DatabaseCopy {
   /** Bytes. */
   readonly size: number;
-  /** Holds resources until it is read to the end or closed with `return()`. */
+  /** Holds resources until it is read to the end or closed with `return()`. The reader may free each chunk's buffer. */
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 

@@ -100,7 +100,10 @@ export class BackendMaintenance implements DatabaseOperations {
   }
 
   snapshot(signal?: AbortSignal): Promise<DatabaseCopy> {
-    return withRpcErrors(this.#reads.read((view) => view.streamBboltFile(), signal));
+    // The copy is sent while it is still being written. The read keeps its view until it is complete.
+    return new Promise((resolve, reject) => {
+      withRpcErrors(this.#reads.read((view) => view.streamBboltFile(resolve), signal)).then(resolve, reject);
+    });
   }
 
   get isDefragmenting(): boolean {

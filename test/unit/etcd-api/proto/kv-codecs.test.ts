@@ -76,7 +76,7 @@ test("the parts of long responses get the library's bytes", () => {
     );
     const { blob, version } = draw(random, rpc.SnapshotResponseSchema);
     const remaining = random.pick([0, random.below(1000), 2 ** 40]);
-    expect(toHex(encodeSnapshotPart(remaining, blob, version))).toBe(
+    expect(toHex(Buffer.concat(encodeSnapshotPart(remaining, blob, version).list))).toBe(
       toHex(encodeMessage(rpc.SnapshotResponseSchema, { remainingBytes: BigInt(remaining), blob, version })),
     );
   }

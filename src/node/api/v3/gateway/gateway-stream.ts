@@ -6,6 +6,7 @@
 import type { Readable, Writable } from "node:stream";
 import type { DescMessage } from "@bufbuild/protobuf";
 import type { Logger } from "pino";
+import { type EncodedMessage, joinPieces } from "#etcd-api/proto/pieces.ts";
 import { Code, messageTooLarge, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerStream } from "#etcd-api/server/service.ts";
 import { toRpcStatus } from "#etcd-api/server/to-rpc-status.ts";
@@ -40,6 +41,8 @@ export interface GatewayStreamOptions extends GatewayCallOptions {
 }
 
 export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
+  /** Pieces are copied at once. */
+  readonly unsentBytes = 0;
   readonly call: GatewayCall;
   readonly #options: GatewayStreamOptions;
   readonly #body: Writable;
@@ -115,7 +118,8 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     return this.writeEncoded(message);
   }
 
-  writeEncoded(message: Uint8Array): boolean {
+  writeEncoded(encoded: EncodedMessage): boolean {
+    const message = runToEnd(joinPieces(encoded));
     const { call } = this;
     if (call.isFinished) return true;
     if (this.#writer.unsentBytes > UNSENT_BYTES_MAX) {

@@ -70,3 +70,22 @@ test("SQLite's log is checkpointed even if every transaction is tiny", async () 
   expect(statSync(`${backend.path}-wal`).size).toBeLessThan(32 * 2 ** 20);
   await backend.close();
 });
+
+test("a bbolt file can be read while it is written, and fails if its view is closed too early", async () => {
+  const backend = open(newFolder());
+  onTestFinished(() => backend.close());
+  commitEach(backend, 2, 40, 100_000);
+  const view = backend.takeView();
+  let early: Promise<Uint8Array[]> | undefined;
+  await view.streamBboltFile(({ chunks }) => (early = Array.fromAsync(chunks)));
+  const late = await Array.fromAsync((await view.streamBboltFile()).chunks);
+  expect(Buffer.concat((await early) ?? []).equals(Buffer.concat(late))).toBe(true);
+
+  const written = view.streamBboltFile(({ chunks }) => {
+    view.close();
+    early = Array.fromAsync(chunks);
+    early.catch(() => {});
+  });
+  await expect(written).rejects.toMatchObject({ code: "view_closed" });
+  await expect(early).rejects.toMatchObject({ code: "view_closed" });
+});

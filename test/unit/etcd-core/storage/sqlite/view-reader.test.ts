@@ -3,8 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { getGenerationPath } from "#etcd-core/storage/generations.ts";
 import { SqliteBackend } from "#etcd-core/storage/sqlite/sqlite-backend.ts";
 import { createFile } from "#etcd-core/storage/sqlite/sqlite-file.ts";
-import type { ThreadReply } from "#etcd-core/storage/sqlite/thread-calls.ts";
-import { ViewReader } from "#etcd-core/storage/sqlite/view-reader.ts";
+import { type ViewMessage, ViewReader } from "#etcd-core/storage/sqlite/view-reader.ts";
 import {
   BARRIER,
   BARRIER_STATE,
@@ -21,7 +20,7 @@ interface Scan {
   readonly shouldCloseWhileResting?: boolean;
 }
 
-async function hash(scan: Scan): Promise<{ reply: ThreadReply<number>; rests: number }> {
+async function hash(scan: Scan): Promise<{ reply: ViewMessage; rests: number }> {
   const folder = createSnapFolder();
   createFile(getGenerationPath(folder, 1));
   const backend = new SqliteBackend({ folder, generation: 1, unsafeNoFsync: true });
@@ -29,7 +28,7 @@ async function hash(scan: Scan): Promise<{ reply: ThreadReply<number>; rests: nu
   await backend.close();
   const barrier = createBarrier();
   markReady(new Int32Array(barrier), 1);
-  const reply = Promise.withResolvers<ThreadReply<number>>();
+  const reply = Promise.withResolvers<ViewMessage>();
   const reader = new ViewReader({ folder, barrier }, reply.resolve);
   onTestFinished(() => reader.handle({ type: "close" }));
 

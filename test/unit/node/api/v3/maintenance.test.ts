@@ -204,6 +204,22 @@ test("a snapshot is sent in blobs of 32 KiB, followed by its SHA-256 hash", asyn
   }
 });
 
+test.for([
+  { unsentBytes: 100_000, kept: [0, 0, 262_144] },
+  { unsentBytes: 300_000, kept: [262_144, 262_144, 262_144] },
+])(
+  "a snapshot's chunks are freed only once they are sent: $unsentBytes unsent",
+  async ({ unsentBytes, kept }) => {
+    const { api, node } = openApi();
+    const chunks = kept.map(() => new Uint8Array(262_144));
+    Object.assign(node, { snapshotChunks: ReadableStream.from(chunks), snapshotSize: 3 * 262_144 });
+    const stream = openServerStream(api, SNAPSHOT, NOTHING);
+    stream.unsentBytes = unsentBytes;
+    await waitForEnd(stream);
+    expect(chunks.map(({ length }) => length)).toEqual(kept);
+  },
+);
+
 test("Snapshot applies back-pressure to a slow reader, and is released when the client cancels", async () => {
   const { api, node } = openApi();
   let isOpen = true;

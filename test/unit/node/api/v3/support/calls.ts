@@ -3,10 +3,12 @@
 import { getEventListeners } from "node:events";
 import { type DescMessage, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { type EncodedMessage, joinPieces } from "#etcd-api/proto/pieces.ts";
 import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { getMethodPath, type RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import { awaitWholeMessage, type ServerCall, type ServerStream } from "#etcd-api/server/service.ts";
 import { Lane, schedulerStats } from "#lib/limits/scheduler.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import type { V3Api } from "#node/api/v3/api.ts";
 
 export class TestCall implements ServerCall {
@@ -88,6 +90,7 @@ export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
   }
 
   hasRoom = true;
+  unsentBytes = 0;
 
   checkRoom(): boolean {
     return this.hasRoom;
@@ -110,7 +113,8 @@ export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
     return this.writeEncoded(message);
   }
 
-  writeEncoded(message: Uint8Array): boolean {
+  writeEncoded(encoded: EncodedMessage): boolean {
+    const message = runToEnd(joinPieces(encoded));
     if (this.status !== undefined) return true;
     this.written.push(message);
     this.room -= 1;
