@@ -29,9 +29,9 @@ export class GrowingFile {
     return this.#opening;
   }
 
-  /** Removes the file, and makes `read` throw the error. */
-  async fail(error: unknown): Promise<void> {
-    this.#failure = { error };
+  /** Removes the file, and makes `read` throw `reason`. */
+  async fail(reason: unknown): Promise<void> {
+    this.#failure = { error: reason };
     this.#wake?.();
     const [opened] = await Promise.allSettled([this.#opening]);
     if (opened.status === "fulfilled") await opened.value?.close();
