@@ -1,7 +1,7 @@
 /** Picks the command. */
 import { writeFileSync } from "node:fs";
-import { enableCompileCache } from "node:module";
-import { join } from "node:path";
+import { dirname } from "node:path";
+import { useCompileCache } from "./cli/support/compile-cache.ts";
 import { useFlagNames } from "./lib/flags/setting-name.ts";
 
 try {
@@ -15,11 +15,7 @@ try {
 // `bin/quorate` sets these variables for this file only, and child processes must not inherit them.
 delete process.env["NODE_COMPILE_CACHE"];
 delete process.env["NODE_COMPILE_CACHE_PORTABLE"];
-// Whoever can write to the compile cache can plant code. So it is kept inside the installation, and only the owner may
-// write to its folders. A portable cache is the same for all users, so a service can read the one that root has filled.
-const umask = process.umask(0o022);
-enableCompileCache({ directory: join(import.meta.dirname, "../.cache/compile"), portable: true });
-process.umask(umask);
+useCompileCache(dirname(import.meta.dirname));
 const { runCli } = await import("./cli/run.ts");
 
 useFlagNames();

@@ -14,6 +14,8 @@ const LICENSES = ["Apache-2.0", "GPL-2", "GPL-3", "LGPL-2.1"].map(
 
 export function assembleImageRoot(tree: Tree, target: string): void {
   installTree(tree, target);
+  // A container's user cannot write to the installation, and would compile everything at each start.
+  run(join(target, "opt/quorate", tree.version, "deploy/fill-compile-cache"));
   link(`${CURRENT}/${RUNTIME}`, join(target, "usr/bin/node"));
   link("dash", join(target, "bin/sh"));
   // Without this folder, Node prints a warning before quorate falls back to the built-in CAs.

@@ -35,6 +35,9 @@ test("the programs in both images run", async (context) => {
     expect(exec("cd /tmp; quorate version > a; tar -cf b a; rm a; sleep 0; tar -xf b; cat a")).toBe(
       `quorate ${VERSION}-test`,
     );
+    expect(exec("NODE_DEBUG_NATIVE=COMPILE_CACHE quorate serve --help 2>&1")).toMatch(
+      /dist\/serve-\S+ was accepted/,
+    );
     // Only conda-forge builds Node as a shared library.
     expect(exec("node -p process.config.variables.node_shared")).toBe("true");
   }

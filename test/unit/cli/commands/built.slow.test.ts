@@ -1,5 +1,15 @@
 /** Behaviour that depends on how `dist/` is bundled and installed. Build it first. */
-import { cpSync, globSync, mkdtempSync, rmSync, statSync, symlinkSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -87,8 +97,36 @@ test.runIf(process.platform === "linux")(
     for (const file of ["node-", "start-"])
       expect(readLog()).toMatch(new RegExp(`dist/${file}\\S*\\.js was accepted`));
     // Unless the cache is portable, Node adds the user's ID to the name of its folder.
-    for (const path of globSync(join(folder, ".cache/compile/*")))
+    for (const path of globSync(join(folder, ".cache/compile/v*")))
       expect(basename(path)).toMatch(/^v[\d.]+-\w+-\w+$/);
+  },
+);
+
+test.runIf(process.platform === "linux" && process.getuid?.() === 0)(
+  "another user starts from a cache of their own, until root has filled the installation's",
+  async () => {
+    const NOBODY = 65_534;
+    const folder = install();
+    chmodSync(folder, 0o755);
+    const own = join(folder, "home/.cache");
+    mkdirSync(own, { recursive: true, mode: 0o755 });
+    chownSync(own, NOBODY, NOBODY);
+    const launcher = join(folder, "bin/quorate");
+    const readAccepted = async (): Promise<string | undefined> => {
+      const asNobody = [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, "--clear-groups"];
+      const env = ["env", "-u", "XDG_CACHE_HOME", "-u", "CACHE_DIRECTORY", `HOME=${folder}/home`, DEBUG];
+      const { stderr } = await run("setpriv", [...asNobody, ...env, launcher, "version"]);
+      return /dist\/run-\S+ was accepted/.test(stderr)
+        ? /reading cache from (.*?)\/v\d/.exec(stderr)?.[1]
+        : undefined;
+    };
+
+    // This leaves a cache that only root can read.
+    await run(launcher, ["version"]);
+    expect(await readAccepted()).toBeUndefined();
+    expect(await readAccepted()).toBe(join(own, "quorate"));
+    await run(join(folder, "deploy/fill-compile-cache"), []);
+    expect(await readAccepted()).toBe(join(folder, ".cache/compile"));
   },
 );
 
