@@ -7,7 +7,7 @@ import { join, parse } from "node:path";
 import { type BuildOptions, build, type CodeSplittingGroup } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
 import { formatLicenses } from "./licenses.ts";
-import { groupByCommands, loadBuiltinsLazily } from "./quick-start.ts";
+import { bundleRequiredLibraries, groupByCommands, loadBuiltinsLazily } from "./quick-start.ts";
 import { root } from "./tools.ts";
 
 const OUTPUT = join(root, "dist");
@@ -31,8 +31,11 @@ const QUICK_COMMANDS = {
     "src/cli/ctl/connection/client-options.ts",
     "src/etcd-api/client/grpc-client.ts",
   ],
+  admin: ["src/cli/commands/ctl.ts", "src/cli/ctl/commands/{member,snapshot-save}.ts"],
   new: ["src/cli/commands/new.ts"],
 };
+/** A member loads the library behind its pages at their first request. */
+const NODE_UI = "src/node/api/ui/ui.ts";
 /** All bundles share one copy of the S3 library. */
 const S3 = "src/backup/s3/s3-destination.ts";
 /**
@@ -83,7 +86,7 @@ function bundle(input: string, shared: readonly string[] = []): BuildOptions {
     // Prefer a library's ES modules, because only with those can the bundler leave out the parts that we never use.
     resolve: { alias: UNUSED_MODULES, mainFields: ["module", "main"] },
     makeAbsoluteExternalsRelative: false,
-    plugins: input === API ? [] : [loadBuiltinsLazily()],
+    plugins: input === API ? [] : [bundleRequiredLibraries(NODE_UI), loadBuiltinsLazily()],
     output: {
       // The output is flat, because a thread's file must be next to the file that starts it.
       dir: OUTPUT,

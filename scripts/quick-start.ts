@@ -38,6 +38,23 @@ function listImported(patterns: readonly string[], context: ChunkingContext): Re
   return ids;
 }
 
+const OWN_REQUIRE = "const require = createRequire(import.meta.url);";
+
+/**
+ * Bundles the libraries that a source file loads with its own `require`. They still only run when they are first needed,
+ * but unlike with `import()`, their code is in memory by then, so an upgrade cannot take it away.
+ */
+export function bundleRequiredLibraries(file: string): Plugin {
+  return {
+    name: "bundle-required-libraries",
+    transform: {
+      filter: { id: join(root, file) },
+      // The bundler only follows the global `require`.
+      handler: (code) => ({ code: code.replace(OWN_REQUIRE, ""), map: null }),
+    },
+  };
+}
+
 const IMPORT = /^import (?:([\w$]+)(?:, )?)?(?:\{([^}\n]*)\})? from ("[^"\n]+");$/gm;
 
 /**

@@ -2,13 +2,8 @@
 
 import { chooseTls } from "#cli/doctor/choose-tls.ts";
 import { diagnose } from "#cli/doctor/diagnose.ts";
-import type { LocalService } from "#cli/doctor/diagnose-service.ts";
-import type { ServiceUnit } from "#cli/doctor/files/unit.ts";
-import { error, type ReportSection, unchecked } from "#cli/doctor/finding.ts";
-import { requireExpectedError } from "#cli/doctor/node-messages.ts";
 import { countFindings, describeReport, isHealthy } from "#cli/doctor/report.ts";
 import { readSubject } from "#cli/doctor/subject.ts";
-import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import {
   findJoinUrl,
@@ -20,11 +15,8 @@ import { MEMBER_TLS_FLAGS } from "#etcd-api/client/member-tls-flags.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, duration } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
-import { hideSecrets } from "#lib/hide-secrets.ts";
-import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { TlsFiles } from "#net/pki/tls.ts";
 import { defineCommand } from "../support/command.ts";
-import { chooseServiceAddress, InstalledService } from "../support/installed-service.ts";
 import { JOIN_URL_FLAGS, PEER_TLS_FLAGS } from "../support/open-signed-token.ts";
 
 const FLAGS = {
@@ -94,12 +86,11 @@ export const doctor = defineCommand({
       throw new UsageError("--peer-cert and --peer-key must be set together");
     const subject = await readSubject(targets, afterDashes, process.env);
     const hasTarget = args.length + subject.nodes.length > 0 || usesVariables;
-    const installed = hasTarget ? undefined : InstalledService.find();
-    const units = subject.services.map(inspectServiceUnit);
-    const services =
-      installed === undefined
-        ? units.flatMap(({ service }) => service ?? [])
-        : [toLocalService(installed.readOptions())];
+    // The service's flags are only loaded if there may be a service to check.
+    const { sections: units = [], services = [] } =
+      hasTarget && subject.services.length === 0
+        ? {}
+        : (await import("#cli/doctor/read-services.ts")).readServices(subject.services, !hasTarget);
     const found = await diagnose(
       subject,
       {
@@ -113,10 +104,7 @@ export const doctor = defineCommand({
       },
       services,
     );
-    const sections = [
-      ...units.map(({ section }) => section),
-      ...found.map(({ name, seen, findings }) => ({ name, seen, findings })),
-    ];
+    const sections = [...units, ...found.map(({ name, seen, findings }) => ({ name, seen, findings }))];
     process.stdout.write(
       json
         ? `${JSON.stringify({ well: isHealthy(sections), sections }, undefined, 2)}\n`
@@ -145,39 +133,4 @@ function addJoinUrl(targets: readonly string[], flags: JoinUrlFlags): readonly s
   const isNamed = Boolean(flags.joinUrl || flags.secretFile);
   const found = isNamed || (targets.length === 0 && !hasClientEndpoints()) ? findJoinUrl(flags) : undefined;
   return found !== undefined && (isNamed || isJoinUrl(found)) ? [...targets, found] : targets;
-}
-
-interface InspectedService {
-  readonly section: ReportSection;
-  /** Undefined if the settings do not say where the service listens. */
-  readonly service?: LocalService;
-}
-
-/**
- * Checks the settings of a unit that starts `quorate serve` with the service's own parser. Settings that it rejects
- * become a finding.
- */
-function inspectServiceUnit({ name, origin, argv, environment, findings }: ServiceUnit): InspectedService {
-  const section: ReportSection = { name: "flags", seen: `starts a discovery service (${origin})`, findings };
-  try {
-    const options = readServeOptions(argv, environment);
-    if (options === undefined) throw new UsageError("with --help, the program prints a message and exits");
-    return { section, service: toLocalService(options) };
-  } catch (failure) {
-    const { code, message, problem, advice = "run doctor with sudo" } = requireExpectedError(failure);
-    const finding =
-      code === "file_unreadable"
-        ? unchecked(code, problem, advice)
-        : error(
-            "flags_refused",
-            hideSecrets(`the service cannot start with these settings: ${message}`),
-            `correct that setting, and run \`systemctl restart ${quoteForShell(name)}\`; \`quorate serve --help\` lists all settings`,
-          );
-    return { section: { ...section, findings: [...findings, finding] } };
-  }
-}
-
-function toLocalService(options: ServeOptions): LocalService {
-  const { url, caFile } = chooseServiceAddress(options);
-  return { url, certFile: caFile, publicUrl: options.publicUrl };
 }

@@ -13,7 +13,6 @@ import {
   CLIENT_SCHEME_FLAG,
   createServiceClient,
   FOLLOW_FLAG,
-  findReadableService,
   SERVICE_FLAGS,
   SETTING_FLAGS,
   toTokenSettings,
@@ -85,7 +84,10 @@ export const newToken = defineCommand({
       throw new UsageError("a signed token has no owner key, because its secret does that job", {
         advice: "remove --owner-key-file",
       });
-    const installed = findReadableService(given);
+    // Reading the installed service's settings takes the code of all its flags.
+    const installed = given.has("server")
+      ? undefined
+      : (await import("../support/installed-service.ts")).findReadableService(given);
     const service = createServiceClient(values, installed);
     const server = installed?.readAddress().url ?? values.server;
     const idempotencyKey =

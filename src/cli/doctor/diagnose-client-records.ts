@@ -6,9 +6,9 @@ import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
 import { assessClientRecords, SYNC_TOKEN } from "./assess/client-records.ts";
 import { locateMember, queryClientRecord } from "./collect/client-records.ts";
 import type { PeerAddress, PeerFacts } from "./collect/peers.ts";
-import { resolveHost } from "./dns-query.ts";
 import { error, type Finding } from "./finding.ts";
 import { getUrlHost } from "./hosts.ts";
+import { resolveHost } from "./resolve-host.ts";
 
 export interface PublishedRecords {
   readonly peers: readonly PeerAddress[];

@@ -8,7 +8,6 @@ import { readCertificates } from "#net/pki/key-pair.ts";
 import { assessServiceFromOutside } from "./assess/outside.ts";
 import type { EndpointFacts } from "./collect/health.ts";
 import { isService, probeFromOutside } from "./collect/outside.ts";
-import { diagnoseZone } from "./diagnose-zone.ts";
 import type { ReportSection } from "./finding.ts";
 
 /** The discovery service that the package runs on this machine. */
@@ -49,6 +48,8 @@ export async function diagnoseService(
     ? found
     : { ...found, connection: trustOwnCertificate(found.connection, certFile) };
   const about = facts.about ?? known;
+  // Only this check needs the DNS library.
+  const { diagnoseZone } = await import("./diagnose-zone.ts");
   const zones = await Promise.all(
     (about?.zones ?? []).map((zone) => diagnoseZone(zone, about?.public === true, probe.timeoutMs)),
   );

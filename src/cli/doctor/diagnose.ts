@@ -1,4 +1,4 @@
-/** Examines everything that the user named, and puts the report together. */
+/** Examines everything that the user named, and puts the report together. Each kind of target loads its own code. */
 
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import { isJoinUrl } from "#discovery-api/client/signed/join-url.ts";
@@ -6,36 +6,21 @@ import { hideSecrets } from "#lib/hide-secrets.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { loadAgent } from "../support/load-agent.ts";
-import { assessDisk, assessNamedDirectory } from "./assess/disk.ts";
 import { assessRunningCluster } from "./assess/health.ts";
 import { reconcileLateFounders } from "./assess/late-founders.ts";
 import { addVerdict } from "./assess/verdict.ts";
 import { chooseTls } from "./choose-tls.ts";
-import { inspectDisk } from "./collect/disk.ts";
 import { queryHealth } from "./collect/health.ts";
 import { findGrpcFailure, withPort } from "./collect/outside.ts";
-import { queryToken } from "./collect/token.ts";
-import { withPresentPeers } from "./diagnose-client-records.ts";
-import {
-  type DiagnoseOptions,
-  diagnoseDns,
-  diagnosePeers,
-  diagnoseToken,
-  type FoundingPeers,
-} from "./diagnose-cluster.ts";
+import type { DiagnoseOptions, FoundingPeers } from "./diagnose-cluster.ts";
 import {
   diagnoseLocalService,
   diagnoseService,
   isServiceEndpoint,
   type LocalService,
 } from "./diagnose-service.ts";
-import { tryDatabase } from "./dry-run/database.ts";
 import { error, type ReportSection, sortFindings, unchecked } from "./finding.ts";
-import { listProcesses } from "./processes.ts";
 import type { Subject } from "./subject.ts";
-
-/** etcd's default. */
-const ELECTION_MS = 1000;
 
 const WITHOUT_SECRET: ReportSection = {
   name: "peers",
@@ -67,35 +52,25 @@ export async function diagnose(
   const sections: ReportSection[] = [];
   const follow = async (
     found: FoundingPeers & { readonly section: ReportSection },
-  ): Promise<ReportSection[]> => [
-    found.section,
-    ...(await diagnosePeers(found, { tls, clientTls }, options)),
-  ];
+  ): Promise<ReportSection[]> => {
+    const { diagnosePeers } = await import("./diagnose-cluster.ts");
+    return [found.section, ...(await diagnosePeers(found, { tls, clientTls }, options))];
+  };
   for (const [at, node] of subject.nodes.entries()) {
     const earlier = subject.nodes.slice(0, at).flatMap(({ config }) => config ?? []);
     const own = node.config?.nameServers ?? [];
     const nameServers = own.length > 0 ? own : (options.nameServers ?? []);
     useNameServers(nameServers);
-    // Only a node's dry run needs the node's own code.
     const { diagnoseNode } = await import("./diagnose-node.ts");
     sections.push(...(await diagnoseNode(node, earlier, { ...options, nameServers })));
   }
   useNameServers(options.nameServers ?? []);
   const usedDataDirs: string[] = [];
   for (const dataDir of subject.dataDirs) {
-    const directories = { dataDir, walDir: "" };
-    const disk = inspectDisk(directories);
-    const section = assessDisk(disk, ELECTION_MS);
-    const isStopped = disk.kind === "member" && !listProcesses(dataDir).some(({ holdsData }) => holdsData);
-    sections.push({
-      ...section,
-      findings: [
-        ...assessNamedDirectory(disk),
-        ...(isStopped ? tryDatabase(directories, disk, undefined) : []),
-        ...section.findings,
-      ],
-    });
-    if (disk.identity !== undefined) usedDataDirs.push(dataDir);
+    const { diagnoseDataDir } = await import("./diagnose-data-dir.ts");
+    const { section, isUsed } = diagnoseDataDir(dataDir);
+    sections.push(section);
+    if (isUsed) usedDataDirs.push(dataDir);
   }
   for (const url of subject.tokenUrls) {
     if (isJoinUrl(url)) {
@@ -103,6 +78,8 @@ export async function diagnose(
       sections.push(...(await diagnoseJoinUrl(url, options)));
       continue;
     }
+    const { queryToken } = await import("./collect/token.ts");
+    const { diagnoseToken } = await import("./diagnose-cluster.ts");
     const facts = await queryToken(url, serviceFiles, options.timeoutMs);
     const isWaiting = facts.type === "found" && facts.values.length < Number(facts.size);
     const grpcFailure = isWaiting ? await findGrpcFailure(withPort(url), serviceProbe) : undefined;
@@ -112,6 +89,8 @@ export async function diagnose(
   }
   const hasTlsFlags = [options.tls, options.peerTls].some(({ caFile, certFile }) => caFile || certFile);
   for (const domain of subject.domains) {
+    const { diagnoseDns } = await import("./diagnose-cluster.ts");
+    const { withPresentPeers } = await import("./diagnose-client-records.ts");
     const found = await withPresentPeers(
       await diagnoseDns({ domain, suffix: "" }, undefined, options),
       probe,

@@ -2,7 +2,7 @@
 
 import { connect, isIPv6 } from "node:net";
 import { Packet, UDPClient } from "dns2";
-import { openResolver, systemResolver } from "#lib/resolver.ts";
+import { openResolver } from "#lib/resolver.ts";
 
 const PORT = 53;
 /** A UDP query is sent again, because a datagram may get lost. */
@@ -13,10 +13,6 @@ type RecordType = "SRV" | "SOA" | "A" | "AAAA";
 /** Returns the resolver that a member would use. */
 export const openTimedResolver = (timeoutMs: number): ReturnType<typeof openResolver> =>
   openResolver({ timeout: Math.ceil(timeoutMs / DNS_TRIES), tries: DNS_TRIES });
-
-/** Returns a host's addresses, or an empty list if it does not resolve. */
-export const resolveHost = (host: string): Promise<readonly string[]> =>
-  systemResolver.addresses(host).catch(() => []);
 
 /** Queries a name server without recursion. Returns undefined if no answer arrives in time. */
 export async function queryServer(

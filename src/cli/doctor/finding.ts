@@ -3,6 +3,7 @@
 import type { Finding as HealthFinding } from "#discovery-api/health/finding.ts";
 import type { Verdict } from "#discovery-api/health/judge-cluster.ts";
 import type { Problem } from "#lib/errors.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { FindingCode } from "./finding-code.ts";
@@ -102,4 +103,10 @@ export function* assessSize(size: number): Generator<Finding> {
     `${size} members tolerate ${failures === 0 ? "no failures" : plural(failures, "failure")}, the same as ${plural(size - 1, "member")}`,
     `use ${size - 1} or ${size + 1} members`,
   );
+}
+
+/** Returns the error if bad input or the environment caused it, and rethrows any other error. */
+export function requireExpectedError(failure: unknown): RefusedError | EnvironmentError {
+  if (failure instanceof RefusedError || failure instanceof EnvironmentError) return failure;
+  throw failure;
 }

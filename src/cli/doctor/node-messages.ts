@@ -1,7 +1,6 @@
 /** Catches the warnings and errors of the node's own code, so that doctor can report them. */
 
 import type { Logger } from "pino";
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { createLoggerWithSink } from "#lib/log/logger.ts";
 import { type Finding, warning } from "./finding.ts";
@@ -20,10 +19,4 @@ export function toWarningFinding(message: string, { code: _code, ...fields }: Lo
     `the member warns: ${message}${details === "" ? "" : ` (${details})`}`,
     "change or remove that setting",
   );
-}
-
-/** Returns the error if bad input or the environment caused it, and rethrows any other error. */
-export function requireExpectedError(failure: unknown): RefusedError | EnvironmentError {
-  if (failure instanceof RefusedError || failure instanceof EnvironmentError) return failure;
-  throw failure;
 }

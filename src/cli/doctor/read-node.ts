@@ -1,7 +1,7 @@
 /** Reads a member's settings with the node's own parser, and turns the parser's errors and warnings into findings. */
 
 import type { JoinCommand } from "#agent/entrance.ts";
-import { SERVICE_LINK_VARIABLE } from "#cli/support/unknown-variables.ts";
+import { SERVICE_LINK_VARIABLE, WRAPPER_VARIABLES } from "#cli/support/unknown-variables.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { USE_JOIN } from "#etcd-core/config/agent-only.ts";
 import { findDefaultHost } from "#etcd-core/config/default-host.ts";
@@ -20,8 +20,8 @@ import { assessRelease } from "./assess/release.ts";
 import type { InspectedLaunch } from "./files/launch.ts";
 import { dropUnknownValues } from "./files/unknown-value.ts";
 import { findRelease } from "./find-release.ts";
-import { error, type Finding, unchecked, warning } from "./finding.ts";
-import { createWarningLogger, requireExpectedError, toWarningFinding } from "./node-messages.ts";
+import { error, type Finding, requireExpectedError, unchecked, warning } from "./finding.ts";
+import { createWarningLogger, toWarningFinding } from "./node-messages.ts";
 
 export interface InspectedSettings {
   readonly launch: InspectedLaunch;
@@ -38,9 +38,6 @@ export interface InspectedSettings {
 }
 
 const FLAGS = new Map(Object.entries(NODE_FLAGS));
-/** Install scripts, wrappers and images read these variables, so they are not misspelt settings. */
-export const WRAPPER_VARIABLES =
-  /^ETCD_(?:VER|OPTS|ARGS|USER|HOME|ENDPOINTS?|SSL_DIR|IMAGE\w*|ROOT_PASSWORD|ON_K8S|CLUSTER_DOMAIN|START_FROM_SNAPSHOT|DISASTER_RECOVERY)$/;
 
 /**
  * Parses a member's settings. Settings that the parser rejects become a finding, not an exception.

@@ -4,6 +4,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
+import { WRAPPER_VARIABLES } from "#cli/support/unknown-variables.ts";
 import { isHashedLabel } from "#discovery/rules/dns/domain-name.ts";
 import { isJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
@@ -11,11 +12,9 @@ import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { type InspectedLaunch, LOCAL_SITE, parseInvocation } from "./files/launch.ts";
-import { findServiceUnit, readLaunch } from "./files/read-launch.ts";
 import type { ServiceUnit } from "./files/unit.ts";
-import { error } from "./finding.ts";
-import { requireExpectedError } from "./node-messages.ts";
-import { type InspectedSettings, readNode, WRAPPER_VARIABLES } from "./read-node.ts";
+import { error, requireExpectedError } from "./finding.ts";
+import type { InspectedSettings } from "./read-node.ts";
 
 export interface Subject {
   /** Includes join URLs, with their secrets. */
@@ -133,6 +132,7 @@ function parseCommandLaunch(command: readonly string[], environment: Environment
 }
 
 async function readFile(path: string): Promise<Partial<Pick<Subject, "nodes" | "services">>> {
+  const { findServiceUnit, readLaunch } = await import("./files/read-launch.ts");
   try {
     const service = findServiceUnit(path);
     if (service !== undefined) return { services: [service] };
@@ -151,4 +151,9 @@ async function readFile(path: string): Promise<Partial<Pick<Subject, "nodes" | "
     const launch = { ...parseCommandLaunch([], {}), origin: path };
     return { nodes: [{ launch, config: undefined, findings: [finding] }] };
   }
+}
+
+/** Loads the node's own parser, which most targets do not need. */
+async function readNode(launch: InspectedLaunch): Promise<InspectedSettings> {
+  return (await import("./read-node.ts")).readNode(launch);
 }

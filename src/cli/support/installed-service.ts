@@ -156,3 +156,17 @@ function read(file: string, ifMissing?: string): string {
     });
   }
 }
+
+/** Returns the service that the package runs on this machine, unless the user has named a server. */
+export function findInstalledService(given: ReadonlySet<string>): InstalledService | undefined {
+  return given.has("server") ? undefined : InstalledService.find();
+}
+
+/**
+ * Like `findInstalledService`, but returns undefined if the user may not read the service's settings, so that the
+ * default address applies.
+ */
+export function findReadableService(given: ReadonlySet<string>): InstalledService | undefined {
+  const installed = findInstalledService(given);
+  return installed?.isReadable() ? installed : undefined;
+}

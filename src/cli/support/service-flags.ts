@@ -17,7 +17,7 @@ import {
 } from "#lib/flags/flags.ts";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
 import { readPkiFile } from "#net/pki/reloading.ts";
-import { InstalledService } from "./installed-service.ts";
+import type { InstalledService } from "./installed-service.ts";
 
 export const SERVICE_FLAGS = {
   Service: {
@@ -67,20 +67,6 @@ export function toTokenSettings({
 }
 
 export type ServiceValues = FlagValues<MergedGroups<typeof SERVICE_FLAGS>>;
-
-/** Returns the service that the package runs on this machine, unless the user has named a server. */
-export function findInstalledService(given: ReadonlySet<string>): InstalledService | undefined {
-  return given.has("server") ? undefined : InstalledService.find();
-}
-
-/**
- * Like `findInstalledService`, but returns undefined if the user may not read the service's settings, so that the
- * default address applies.
- */
-export function findReadableService(given: ReadonlySet<string>): InstalledService | undefined {
-  const installed = findInstalledService(given);
-  return installed?.isReadable() ? installed : undefined;
-}
 
 /**
  * Creates a client for the service that the flags name.

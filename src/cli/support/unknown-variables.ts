@@ -67,3 +67,7 @@ function listKnownVariables(tables: readonly FlagGroups[], prefix: string): Read
     ),
   );
 }
+
+/** Install scripts, wrappers and images read these variables, so they are not misspelt settings. */
+export const WRAPPER_VARIABLES =
+  /^ETCD_(?:VER|OPTS|ARGS|USER|HOME|ENDPOINTS?|SSL_DIR|IMAGE\w*|ROOT_PASSWORD|ON_K8S|CLUSTER_DOMAIN|START_FROM_SNAPSHOT|DISASTER_RECOVERY)$/;

@@ -1,7 +1,8 @@
 /** Compares, selects and names the entries of a member list. Pure. */
 import type { ReportedMember } from "./messages.ts";
 
-const NAMES = new Intl.Collator("en", { numeric: true });
+/** Created on first use, because it loads the tables of its language, which takes several milliseconds. */
+let collator: Intl.Collator | undefined;
 
 export function listVoters<M extends { readonly isLearner: boolean }>(
   members: readonly M[] = [],
@@ -32,7 +33,8 @@ export function listMemberPeerUrls(members: readonly Pick<ReportedMember, "peerU
 
 /** Sorts names as a person would, so that `infra2` comes before `infra10`. */
 export function compareNames(a: string, b: string): number {
-  return NAMES.compare(a, b);
+  collator ??= new Intl.Collator("en", { numeric: true });
+  return collator.compare(a, b);
 }
 
 /** Returns a text that is equal for two lists with the same IDs and URLs, in any order. */

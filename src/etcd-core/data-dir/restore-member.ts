@@ -12,7 +12,8 @@ import { BboltReader } from "../bbolt/reader.ts";
 import { layOutFile } from "../bbolt/writer.ts";
 import { renderConfStateJson } from "../cluster/member-buckets.ts";
 import { RaftCluster } from "../cluster/raft-cluster.ts";
-import { buildFoundingEntries, type FoundedCluster } from "../members/founding.ts";
+import { type FoundedCluster } from "../members/founding.ts";
+import { buildFoundingEntries } from "../members/founding-entries.ts";
 import { SnapshotFolder } from "../snap/snapshot-folder.ts";
 import { TreeStore } from "../state/v2store/tree-store.ts";
 import {

@@ -1,15 +1,12 @@
 /**
- * The first members and log entries of a new cluster. Pure. Source: etcd
- * `server/etcdserver/{raft,api/membership/cluster}.go` (startNode, NewClusterFromURLsMap), `raft/bootstrap.go`.
+ * The first members of a new cluster. Pure. Source: etcd
+ * `server/etcdserver/{raft,api/membership/cluster}.go` (startNode, NewClusterFromURLsMap).
  */
 
 import type { Member } from "#etcd-api/peers/member.ts";
-import { compareMembers, encodeMemberContext } from "#etcd-api/peers/member-json.ts";
+import { compareMembers } from "#etcd-api/peers/member-json.ts";
 import { computeClusterId, computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { confChangeV1 } from "#raft/conf.ts";
-import { toConfChangeEntry } from "#raft/conf-entry.ts";
-import type { Entry } from "#raft/message.ts";
 
 /** The term of the founding entries. The first election is for the next term. */
 export const FOUNDING_TERM = 1;
@@ -46,18 +43,6 @@ export function foundCluster(
     id: computeClusterId([...founded.keys()]),
     members: [...founded.values()].toSorted(compareMembers),
   };
-}
-
-/**
- * Returns the entries that start every founding member's log, byte for byte: one addition per member, sorted by id.
- * They are all committed, so the hard state has term 1 and commits the last index.
- */
-export function buildFoundingEntries(members: readonly Member[]): Entry[] {
-  return members.toSorted(compareMembers).map((member, at) => ({
-    ...toConfChangeEntry(confChangeV1("addNode", member.id, encodeMemberContext(member))),
-    term: FOUNDING_TERM,
-    index: at + 1,
-  }));
 }
 
 /** Creates a member for a running cluster. Its id depends only on its URLs and the time. */

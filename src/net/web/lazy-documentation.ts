@@ -1,10 +1,10 @@
-/** Reads the documentation at its first request, which most servers never get. */
+/** Loads the documentation, and the libraries that render it, at its first request, which most servers never get. */
 
 import type { IncomingMessage } from "node:http";
 import { html } from "hono/html";
 import { getLane, ownLane } from "#lib/limits/scheduler.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
-import { Documentation } from "./documentation.ts";
+import type { Documentation } from "./documentation.ts";
 import { getRelativeRoot, type Link, renderPageResponse } from "./page.ts";
 
 export class LazyDocumentation {
@@ -19,17 +19,25 @@ export class LazyDocumentation {
   }
 
   /** Like `Documentation.respond`, but responds with 503 if an upgrade has replaced the files before they were read. */
-  respond(url: string, incoming?: IncomingMessage): Promise<Response> {
-    if (this.#loaded === undefined && !isUpgraded()) {
-      const documentation = new Documentation(this.#links, this.#base);
-      // The upgrade may have begun while the files were read.
-      if (!isUpgraded()) this.#loaded = documentation;
-    }
-    if (this.#loaded !== undefined) return this.#loaded.respond(url, incoming ? getLane(incoming) : ownLane);
+  async respond(url: string, incoming?: IncomingMessage): Promise<Response> {
+    const lane = incoming ? getLane(incoming) : ownLane;
+    if (this.#loaded === undefined && !isUpgraded()) await this.#load();
+    if (this.#loaded !== undefined) return this.#loaded.respond(url, lane);
     const title = "The documentation needs a restart";
     const main = html`<h1>${title}</h1>
 <p>quorate was upgraded or removed while this server was running, so the documentation of the running version is gone. Restart the server, or run <code>quorate docs</code> to read the installed version.</p>`;
     const root = getRelativeRoot(url, this.#base);
     return renderPageResponse({ title, main, root, links: this.#links, status: 503 });
+  }
+
+  /** An upgrade may begin while the files are read. They may then be missing, or belong to another version. */
+  async #load(): Promise<void> {
+    try {
+      const { Documentation } = await import("./documentation.ts");
+      const documentation = this.#loaded ?? new Documentation(this.#links, this.#base);
+      if (!isUpgraded()) this.#loaded = documentation;
+    } catch (error) {
+      if (!isUpgraded()) throw error;
+    }
   }
 }

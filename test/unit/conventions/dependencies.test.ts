@@ -40,6 +40,8 @@ test("the two lists of dependencies have exactly the libraries that src loads, e
 
 test("users only install the native addons, and the libraries that src loads with require", () => {
   const unbundled = new Set(["@node-rs/crc32", "better-sqlite3", ...findLoadedLibraries(REQUIRE)]);
+  // The build bundles this one all the same: see `bundleRequiredLibraries`.
+  unbundled.delete("@hono/node-server");
   expect(new Set(Object.keys(dependencies))).toEqual(unbundled);
 });
 

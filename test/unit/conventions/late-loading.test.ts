@@ -4,7 +4,7 @@ import { findMatchingLines, projectFiles } from "./support/files.ts";
 
 /** Commands that end after one task. */
 const SHORT_LIVED =
-  /^src\/(?:agent\/api\/operator-access\.ts|agent\/cli\/commands\/(?:resize|status)\.ts|cli\/(?:ctl|doctor|commands\/token)\/)/;
+  /^src\/(?:agent\/api\/operator-access\.ts|agent\/cli\/commands\/(?:resize|status)\.ts|cli\/(?:ctl|doctor|commands\/token)\/|cli\/commands\/(?:doctor|new)\.ts)/;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
@@ -34,7 +34,8 @@ const AT_START = [
 
 /**
  * These files are allowed too: `startThread` itself, and `up` and `join`, which start whole processes and report it if
- * a start fails, and the documentation, which `LazyDocumentation` only reads before an upgrade.
+ * a start fails, and the documentation, which `LazyDocumentation` only reads before an upgrade. The build puts the
+ * library that the node's pages require into the same file as the pages.
  */
 const GUARDED = [
   "src/agent/member/process/spawn-member.ts",
@@ -42,6 +43,8 @@ const GUARDED = [
   "src/local-cluster/private-network.ts",
   "src/lib/start-thread.ts",
   "src/net/web/documents.ts",
+  "src/net/web/lazy-documentation.ts",
+  "src/node/api/ui/ui.ts",
 ];
 
 const LOADS = /(?<!typeof )\bimport\((?!"node:)|createRequire\(|new Worker\(|\(PACKAGE_FOLDER/;

@@ -3,7 +3,7 @@
 import { findMachines, readHints } from "#agent/api/find-machines.ts";
 import { type AgentAccess, openAgentAccess } from "#agent/api/operator-access.ts";
 import type { DiagnoseOptions } from "#cli/doctor/diagnose-cluster.ts";
-import { requireExpectedError } from "#cli/doctor/node-messages.ts";
+import { requireExpectedError } from "#cli/doctor/finding.ts";
 import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { AgentFacts } from "./assess-agents.ts";

@@ -15,11 +15,11 @@ import {
   error,
   type Finding,
   type ReportSection,
+  requireExpectedError,
   toErrorFinding,
   unchecked,
   warning,
 } from "#cli/doctor/finding.ts";
-import { requireExpectedError } from "#cli/doctor/node-messages.ts";
 import { type InspectedSettings, readNode } from "#cli/doctor/read-node.ts";
 import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";

@@ -3,8 +3,7 @@
 import { accessSync, constants } from "node:fs";
 import type { AgentTokenSettings } from "#agent/member/settings/agent-settings.ts";
 import type { InspectedLaunch } from "#cli/doctor/files/launch.ts";
-import { type Finding, toErrorFinding, unchecked } from "#cli/doctor/finding.ts";
-import { requireExpectedError } from "#cli/doctor/node-messages.ts";
+import { type Finding, requireExpectedError, toErrorFinding, unchecked } from "#cli/doctor/finding.ts";
 import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { readSecretFile } from "#discovery-api/client/signed/read-secret-file.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";

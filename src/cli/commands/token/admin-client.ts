@@ -1,12 +1,7 @@
 /** The flags, the client and the output that the operator's token commands share. */
 
-import {
-  createServiceClient,
-  findInstalledService,
-  findReadableService,
-  SERVICE_FLAGS,
-  type ServiceValues,
-} from "#cli/support/service-flags.ts";
+import { findInstalledService, findReadableService } from "#cli/support/installed-service.ts";
+import { createServiceClient, SERVICE_FLAGS, type ServiceValues } from "#cli/support/service-flags.ts";
 import type { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";

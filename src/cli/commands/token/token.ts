@@ -2,9 +2,10 @@
 
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { defineCommandGroup } from "#cli/support/command-group.ts";
+import { findReadableService } from "#cli/support/installed-service.ts";
 import type { Manual } from "#cli/support/manual.ts";
 import { JOIN_URL_FLAGS } from "#cli/support/open-signed-token.ts";
-import { createServiceClient, findReadableService, type ServiceValues } from "#cli/support/service-flags.ts";
+import { createServiceClient, type ServiceValues } from "#cli/support/service-flags.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin/admin-parameters.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import type { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";

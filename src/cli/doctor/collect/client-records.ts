@@ -6,8 +6,8 @@ import type { Member } from "#etcd-api/peers/member.ts";
 import { Cluster } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { RecordedMember, RecordFacts } from "../assess/client-records.ts";
-import { resolveHost } from "../dns-query.ts";
 import { getUrlHost } from "../hosts.ts";
+import { resolveHost } from "../resolve-host.ts";
 
 export async function queryClientRecord(url: string, probe: ServerProbe): Promise<RecordFacts> {
   const [connection, hosts] = await Promise.all([probe.connect(url), listHosts([url])]);

@@ -3,7 +3,8 @@
 import type { ServedZone } from "#discovery-api/messages/about.ts";
 import { describeLookupFailure } from "#lib/resolver.ts";
 import type { DelegationFacts } from "../assess/delegation.ts";
-import { openTimedResolver, queryOverTcp, queryServer, resolveHost } from "../dns-query.ts";
+import { openTimedResolver, queryOverTcp, queryServer } from "../dns-query.ts";
+import { resolveHost } from "../resolve-host.ts";
 import { hasAuthority, queryZone } from "./zone.ts";
 
 /** The most addresses of one name server that are queried. */

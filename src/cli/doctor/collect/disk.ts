@@ -21,8 +21,8 @@ import { getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { decodeEntry } from "#raft/codecs/raftpb.ts";
 import type { ConfChange } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
+import { requireExpectedError } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
-import { requireExpectedError } from "../node-messages.ts";
 
 export interface DiskFacts {
   readonly dataDir: string;

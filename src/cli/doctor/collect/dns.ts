@@ -5,7 +5,8 @@ import { getErrorCode } from "#lib/errors.ts";
 import { listSearchSuffixes } from "#lib/go/search-list.ts";
 import { describeLookupFailure } from "#lib/resolver.ts";
 import { type DnsFacts, formatSrvName, getSrvRecords, SCHEMES, type SrvAnswer } from "../assess/dns.ts";
-import { openTimedResolver, resolveHost } from "../dns-query.ts";
+import { openTimedResolver } from "../dns-query.ts";
+import { resolveHost } from "../resolve-host.ts";
 import { queryZone } from "./zone.ts";
 
 type DnsQuestion = Pick<DnsFacts, "domain" | "suffix" | "reader" | "nameServer">;

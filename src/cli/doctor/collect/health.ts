@@ -10,8 +10,8 @@ import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { type ProbeResult, probeConnection } from "#net/client/probe-connection.ts";
 import { hasTokenName } from "../assess/token-names.ts";
-import { resolveHost } from "../dns-query.ts";
 import { getUrlHost } from "../hosts.ts";
+import { resolveHost } from "../resolve-host.ts";
 
 export interface EndpointFacts {
   readonly url: string;

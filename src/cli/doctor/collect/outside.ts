@@ -12,8 +12,8 @@ import { toDialTarget } from "#net/client/dial-target.ts";
 import type { HttpResponse } from "#net/client/http-client.ts";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
 import { NEEDS_HTTPS, type OutsideFacts } from "../assess/outside.ts";
-import { resolveHost } from "../dns-query.ts";
 import { getListAt, getTextAt } from "../files/yaml-values.ts";
+import { resolveHost } from "../resolve-host.ts";
 
 /** The most zones, name servers or addresses that are taken from a list in a response. */
 const LIST_MAX = 8;

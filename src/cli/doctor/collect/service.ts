@@ -21,9 +21,9 @@ import { ZonedUrl } from "#net/client/zoned-url.ts";
 import type { TokenListing } from "../assess/listing.ts";
 import type { FollowedFacts, ServiceFacts } from "../assess/service.ts";
 import type { DnsTokenFacts } from "../assess/token.ts";
-import { resolveHost } from "../dns-query.ts";
+import { requireExpectedError } from "../finding.ts";
 import { getUrlHost } from "../hosts.ts";
-import { requireExpectedError } from "../node-messages.ts";
+import { resolveHost } from "../resolve-host.ts";
 
 /** Longer texts, such as a proxy's error page, are cut to this length. */
 const REASON_LENGTH_MAX = 300;

@@ -23,7 +23,7 @@ import { isUnknownAuthority } from "#net/pki/tls-error.ts";
 import type { ServiceFacts } from "../assess/service.ts";
 import type { SignedFacts } from "../assess/signed-token.ts";
 import type { ServiceObstacle, TokenFacts } from "../assess/token.ts";
-import { requireExpectedError } from "../node-messages.ts";
+import { requireExpectedError } from "../finding.ts";
 import { findGrpcFailure, withPort } from "./outside.ts";
 import { queryDnsToken, queryServiceFacts } from "./service.ts";
 

@@ -3,7 +3,8 @@ import type { Resolver } from "node:dns/promises";
 import { Packet, type Resource } from "dns2";
 import ipaddr from "ipaddr.js";
 import type { NameServer, ObservedZone } from "../assess/zone.ts";
-import { queryServer, resolveHost } from "../dns-query.ts";
+import { queryServer } from "../dns-query.ts";
+import { resolveHost } from "../resolve-host.ts";
 
 export interface ZoneQuery {
   /** The names of the SRV records, by the scheme of their members. */

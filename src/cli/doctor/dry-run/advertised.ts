@@ -9,9 +9,9 @@ import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { probeConnection } from "#net/client/probe-connection.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { NO_TLS } from "#net/pki/tls.ts";
-import { resolveHost } from "../dns-query.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { parseListedMembers } from "../hosts.ts";
+import { resolveHost } from "../resolve-host.ts";
 
 interface Side {
   readonly flag: string;

@@ -10,10 +10,9 @@ import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, parseStaticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { matchMembers } from "#node/bootstrap/join-existing.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
-import { error, type Finding } from "../finding.ts";
+import { error, type Finding, requireExpectedError } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
 import { parseListedMembers } from "../hosts.ts";
-import { requireExpectedError } from "../node-messages.ts";
 
 const AS_PRINTED = "start the member with the settings that `etcdctl member add` printed";
 

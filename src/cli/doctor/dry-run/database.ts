@@ -13,8 +13,7 @@ import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { checkEtcdData, checkSingleLog } from "#node/member/data/data-checks.ts";
 import type { DiskFacts } from "../collect/disk.ts";
 import type { InspectedLaunch } from "../files/launch.ts";
-import { error, type Finding } from "../finding.ts";
-import { requireExpectedError } from "../node-messages.ts";
+import { error, type Finding, requireExpectedError } from "../finding.ts";
 
 const REPLACE =
   "replace the member (see `quorate docs bootstrap/members replace-a-failed-member`); only if the cluster has lost its quorum, restore a backup (see `quorate docs bootstrap/snapshots`)";

@@ -12,8 +12,8 @@ import { type ClientTls, NO_TLS } from "#net/pki/tls.ts";
 import { warnAboutIgnoredTls } from "#node/member/listeners.ts";
 import { hasNoCertificate, openTlsSide } from "#node/member/node-tls.ts";
 import type { LaunchSite } from "../files/launch.ts";
-import { error, type Finding } from "../finding.ts";
-import { createWarningLogger, requireExpectedError, toWarningFinding } from "../node-messages.ts";
+import { error, type Finding, requireExpectedError } from "../finding.ts";
+import { createWarningLogger, toWarningFinding } from "../node-messages.ts";
 import type { InspectedSettings } from "../read-node.ts";
 
 export const TLS_FILES = [

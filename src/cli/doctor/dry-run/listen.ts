@@ -9,8 +9,8 @@ import { listen } from "#net/server/listen.ts";
 import { resolveListenUrls } from "#node/member/listen-names.ts";
 import { type ListenerPlan, planClientListeners, toListenAddress } from "#node/member/listeners.ts";
 import type { DiskFacts } from "../collect/disk.ts";
-import { error, type Finding, unchecked, warning } from "../finding.ts";
-import { createWarningLogger, requireExpectedError } from "../node-messages.ts";
+import { error, type Finding, requireExpectedError, unchecked, warning } from "../finding.ts";
+import { createWarningLogger } from "../node-messages.ts";
 import { isListeningOn, listProcesses, type Process } from "../processes.ts";
 
 export interface ListenResult {

@@ -9,8 +9,7 @@ import { adviseOnRefusal, createSrvLookup, toFirstPeers } from "#node/bootstrap/
 import { ClusterFile, type KnownCluster } from "#node/proxy/cluster-file.ts";
 import { Peers } from "#node/proxy/peers.ts";
 import type { FoundingPeers } from "../diagnose-cluster.ts";
-import { error, type ReportSection } from "../finding.ts";
-import { requireExpectedError } from "../node-messages.ts";
+import { error, type ReportSection, requireExpectedError } from "../finding.ts";
 
 export interface ProxyReport {
   readonly section: ReportSection;

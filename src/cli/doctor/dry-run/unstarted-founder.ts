@@ -6,8 +6,7 @@ import { getMembers } from "#etcd-api/peers/peer-requests.ts";
 import { explainUnstartedFounder } from "#etcd-api/peers/unstarted-founder.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { getDiscoveryToken } from "#node/bootstrap/bootstrap.ts";
-import { type ReportSection, toErrorFinding } from "../finding.ts";
-import { requireExpectedError } from "../node-messages.ts";
+import { type ReportSection, requireExpectedError, toErrorFinding } from "../finding.ts";
 
 /** Returns the token's section, in which the flags that start the member replace the advice for lost data. */
 export async function tryUnstartedFounder(

@@ -5,9 +5,9 @@
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { parseAlternativeNames } from "#net/pki/certificate-names.ts";
 import { checkRemoteHost } from "#net/pki/remote-host.ts";
-import { resolveHost } from "../dns-query.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { getUrlHost } from "../hosts.ts";
+import { resolveHost } from "../resolve-host.ts";
 import type { OwnCertificate } from "./files.ts";
 
 const FIX =

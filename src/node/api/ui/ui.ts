@@ -1,6 +1,7 @@
 /** The routes under `/ui/`: URLs, forms and sign-in. The APIs perform and authorize every access to keys. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { getRequestListener, type HttpBindings } from "@hono/node-server";
+import { createRequire } from "node:module";
+import type { HttpBindings } from "@hono/node-server";
 import { type Context, Hono } from "hono";
 import { html } from "hono/html";
 import type { Logger } from "pino";
@@ -68,12 +69,17 @@ const DOWNLOAD_BYTES = 1_572_864;
 
 const STATUS = "status";
 
+const require = createRequire(import.meta.url);
+/** This library loads Node's whole web client, which a member only needs once somebody opens a page. */
+const loadNodeServer = () => require("@hono/node-server") as typeof import("@hono/node-server");
+
 export class Ui {
   readonly #options: UiOptions;
   readonly #node: V2Node;
   readonly #v2: V2Access | undefined;
   readonly #links: readonly Link[];
-  readonly #listener: ReturnType<typeof getRequestListener>;
+  readonly #app: Hono<{ Bindings: HttpBindings }>;
+  #listener: ((incoming: IncomingMessage, outgoing: ServerResponse) => Promise<void>) | undefined;
   /** Sampled from the start, so that the charts are filled when a page opens. */
   readonly #history = new History();
   readonly #sampler = setInterval(() => this.#sample(), SAMPLE_INTERVAL_MS).unref();
@@ -95,7 +101,7 @@ export class Ui {
       ...(v2 === undefined ? [] : [["v2 keys", "v2"] as const]),
       ["Documentation", "docs/"],
     ];
-    this.#listener = getRequestListener(this.#createApp().fetch);
+    this.#app = this.#createApp();
     this.#sample();
   }
 
@@ -110,6 +116,7 @@ export class Ui {
       return;
     }
     for (let at = 0; at < extra.length; at += 2) outgoing.setHeader(extra[at] ?? "", extra[at + 1] ?? "");
+    this.#listener ??= loadNodeServer().getRequestListener(this.#app.fetch);
     void this.#listener(incoming, outgoing);
   }
 

@@ -9,7 +9,7 @@ import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
 import { type DataPaths, getDataPaths, makeDataFolder } from "#etcd-core/data-dir/data-paths.ts";
 import { removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
-import { buildFoundingEntries } from "#etcd-core/members/founding.ts";
+import { buildFoundingEntries } from "#etcd-core/members/founding-entries.ts";
 import { SnapshotFolder, type SnapshotMetrics } from "#etcd-core/snap/snapshot-folder.ts";
 import type { V3Machine, V3Options } from "#etcd-core/state/v3-machine.ts";
 import type { WalOptions } from "#etcd-core/wal/file-wal.ts";

@@ -76,6 +76,18 @@ test("the advice of the built node names flags, and not the API's options", asyn
   expect(readLog()).toContain("give each member a unique --name");
 });
 
+test("a built member serves its pages from its own files, without a copy of the library in node_modules", async () => {
+  const folder = install();
+  rmSync(join(folder, "node_modules"));
+  mkdirSync(join(folder, "node_modules"));
+  for (const name of ["better-sqlite3", "@node-rs"])
+    symlinkSync(join(ROOT, "node_modules", name), join(folder, "node_modules", name));
+  const readLog = await startNode([join(folder, "bin/quorate")], ["--name=alone"]);
+  await expect.poll(readLog).toContain("ready to serve");
+  const [, url] = /--listen-client-urls=([^"]+)/.exec(readLog()) ?? [];
+  expect(await (await fetch(`${url}/ui/`)).text()).toContain("Healthy");
+});
+
 test("no umask lets other users write to the compile cache", async () => {
   const folder = install();
   await run("sh", ["-c", 'umask 0; exec "$0" version', join(folder, "bin/quorate")]);

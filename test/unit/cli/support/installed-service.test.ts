@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { InstalledService } from "#cli/support/installed-service.ts";
+import { findInstalledService, InstalledService } from "#cli/support/installed-service.ts";
 import { UNIT_VARIABLES } from "#cli/support/misspelt-variables.ts";
-import { createServiceClient, findInstalledService, SERVICE_FLAGS } from "#cli/support/service-flags.ts";
+import { createServiceClient, SERVICE_FLAGS } from "#cli/support/service-flags.ts";
 import { startServing } from "#discovery/server.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
-import { buildFoundingEntries, createAddedMember, foundCluster } from "#etcd-core/members/founding.ts";
+import { createAddedMember, foundCluster } from "#etcd-core/members/founding.ts";
+import { buildFoundingEntries } from "#etcd-core/members/founding-entries.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { encodeEntry } from "#raft/codecs/raftpb.ts";
 

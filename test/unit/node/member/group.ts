@@ -4,7 +4,8 @@
 
 import type { Member } from "#etcd-api/peers/member.ts";
 import { EMPTY_REQUEST, type Request } from "#etcd-api/proto/request.ts";
-import { buildFoundingEntries, foundCluster } from "#etcd-core/members/founding.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
+import { buildFoundingEntries } from "#etcd-core/members/founding-entries.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { must } from "#lib/assert.ts";
 import type { DiskWrite, Effect, RequestOutcome, TicketOutcome } from "#node/replica/effects.ts";

@@ -2,7 +2,8 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { Member } from "#etcd-api/peers/member.ts";
-import { buildFoundingEntries, type FoundedCluster, foundCluster } from "#etcd-core/members/founding.ts";
+import { type FoundedCluster, foundCluster } from "#etcd-core/members/founding.ts";
+import { buildFoundingEntries } from "#etcd-core/members/founding-entries.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { PeerSink } from "#node/peer/interfaces.ts";
