@@ -120,7 +120,10 @@ export class Endpoints {
   /** All endpoints, beginning with the one that this client connection should use. */
   listFor(client?: Socket): readonly Endpoint[] {
     if (this.#better?.problem !== undefined) this.#better = undefined;
-    const wanted = [client && this.#assigned.get(client), this.#better];
+    const assigned = client && this.#assigned.get(client);
+    // This runs twice for each request, and nearly always has nothing to reorder.
+    if (this.#better === undefined && (assigned === undefined || assigned === this.all[0])) return this.all;
+    const wanted = [assigned, this.#better];
     return [
       ...new Set([...wanted.flatMap((each) => (each && this.all.includes(each) ? each : [])), ...this.all]),
     ];

@@ -5,7 +5,6 @@
 
 /** Alternating names and values. */
 export type RawHeaders = readonly string[];
-type HeaderPair = readonly [name: string, value: string];
 
 const HOP_BY_HOP = new Set([
   "connection",
@@ -44,16 +43,18 @@ export function filterRequestHeaders({
   bodyBytes,
   withheld = [],
 }: ForwardedRequest): string[] {
-  const pairs = toPairs(rawHeaders);
-  const dropped = new Set([...withheld, ...listConnectionHeaders(pairs)]);
+  const dropped = listConnectionHeaders(rawHeaders);
   const passed: string[] = [];
   const forwardedFor: string[] = [];
   let host: string | undefined;
-  for (const [name, value] of pairs) {
+  for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
+    const name = rawHeaders[at] ?? "";
+    const value = rawHeaders[at + 1] ?? "";
     const lower = name.toLowerCase();
     if (lower === "host") host ??= value;
     else if (lower === "x-forwarded-for") forwardedFor.push(value);
-    else if (!DROPPED_FROM_REQUESTS.has(lower) && !dropped.has(lower)) passed.push(name, value);
+    else if (!DROPPED_FROM_REQUESTS.has(lower) && !withheld.includes(lower) && !dropped?.has(lower))
+      passed.push(name, value);
   }
   if (clientAddress !== undefined) forwardedFor.push(clientAddress);
   if (forwardedFor.length > 0) passed.push("X-Forwarded-For", forwardedFor.join(", "));
@@ -68,27 +69,25 @@ const DROPPED_FROM_RESPONSES = new Set([...HOP_BY_HOP, ...CORS_HEADERS]);
 
 /** Drops the CORS and hop-by-hop headers (RFC 9110 §7.6.1). Returns alternating names and values, like Node's `rawHeaders`. */
 export function filterResponseHeaders(rawHeaders: RawHeaders): string[] {
-  const pairs = toPairs(rawHeaders);
-  const dropped = new Set(listConnectionHeaders(pairs));
+  const dropped = listConnectionHeaders(rawHeaders);
   const passed: string[] = [];
-  for (const [name, value] of pairs) {
+  for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
+    const name = rawHeaders[at] ?? "";
+    const value = rawHeaders[at + 1] ?? "";
     const lower = name.toLowerCase();
-    if (!DROPPED_FROM_RESPONSES.has(lower) && !dropped.has(lower)) passed.push(name, value);
+    if (!DROPPED_FROM_RESPONSES.has(lower) && !dropped?.has(lower)) passed.push(name, value);
   }
   return passed;
 }
 
-/** Returns the names in the Connection header, which are also hop-by-hop headers. */
-function listConnectionHeaders(pairs: readonly HeaderPair[]): string[] {
-  return pairs
-    .filter(([name]) => name.toLowerCase() === "connection")
-    .flatMap(([, value]) => value.split(",").map((each) => each.trim().toLowerCase()));
-}
-
-function toPairs(rawHeaders: RawHeaders): HeaderPair[] {
-  const found: HeaderPair[] = [];
+/** Returns the names in the Connection header, which are also hop-by-hop headers. Most messages have no such header. */
+function listConnectionHeaders(rawHeaders: RawHeaders): ReadonlySet<string> | undefined {
+  let names: Set<string> | undefined;
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
-    found.push([rawHeaders[at] ?? "", rawHeaders[at + 1] ?? ""]);
+    const name = rawHeaders[at] ?? "";
+    if (name.length !== "connection".length || name.toLowerCase() !== "connection") continue;
+    names ??= new Set();
+    for (const each of (rawHeaders[at + 1] ?? "").split(",")) names.add(each.trim().toLowerCase());
   }
-  return found;
+  return names;
 }

@@ -257,7 +257,6 @@ async function relayResponse(
   extra: readonly string[],
 ): Promise<void> {
   const headers = [...extra, ...filterResponseHeaders(response.rawHeaders)];
-  outgoing.sendDate = response.headers.date === undefined;
   // Go sends `Connection: keep-alive` only to HTTP/1.0 clients.
   if (outgoing.shouldKeepAlive && outgoing.req.httpVersionMinor === 1) outgoing.removeHeader("Connection");
   try {
