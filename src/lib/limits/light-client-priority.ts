@@ -8,7 +8,7 @@ import { TokenBucket } from "./token-bucket.ts";
 /** The allowance of a light address. An address is heavy while its own work takes more time than this. */
 const LIGHT = { burstMs: 30, msPerSecond: 100 };
 /** A light client counts as active for this long after its work has begun. */
-const ACTIVE_MS = 40;
+export const ACTIVE_MS = 40;
 /**
  * While a light client is active, heavy clients rest this many times as long as they work, but never longer than
  * `REST_MS_MAX`.

@@ -143,12 +143,9 @@ export function redirectIfUnclean(
   return clean !== path;
 }
 
-/** About how many characters of metrics are rendered in a millisecond. */
-const METRICS_CHARACTERS_PER_MS = 40_000;
-
 /** The page at `/metrics`, for any method. @param lane The scraper's lane. */
 export async function buildMetricsResponse(registry: Registry, lane?: Lane): Promise<ApiResponse> {
   const body = await renderMetrics(registry);
-  lane?.spendAllowance(body.length / METRICS_CHARACTERS_PER_MS);
+  lane?.noteSharedWork();
   return { status: 200, headers: ["Content-Type", registry.contentType], body };
 }

@@ -513,9 +513,19 @@ test("requests that have waited for a slot never have to rest for a light client
   expect([resumedLane.client.usage.isHeavy, other.client.usage.isHeavy]).toEqual([false, true]);
 });
 
-test("work in a shared lane makes its client heavy, and is not counted a second time", () => {
-  const lane = new Lane(newAddress());
-  const { usedMs } = schedulerStats;
-  lane.spendAllowance(100);
-  expect([lane.client.usage.isHeavy, schedulerStats.usedMs]).toEqual([true, usedMs]);
+test.for([
+  { caller: "the connection that it has just served", isServed: true, laterMs: 0, rests: false },
+  { caller: "another connection of that address", isServed: false, laterMs: 0, rests: true },
+  { caller: "that connection some time later", isServed: true, laterMs: 100, rests: true },
+])("whether heavy work rests for $caller: $rests", async ({ isServed, laterMs, rests }) => {
+  const heavy = new Lane(newAddress());
+  heavy.charge(100);
+  const address = newAddress();
+  const served = new Lane(address);
+  served.noteSharedWork();
+  now += laterMs;
+  (isServed ? served : new Lane(address)).run(() => {});
+  await nextTurn();
+  heavy.charge(5);
+  expect(heavy.takeTurn()).toBe(!rests);
 });

@@ -41,9 +41,6 @@ const STREAM_ALLOWANCE_BYTES = 4096;
 /** The estimated bytes for one watch, without its keys. */
 const WATCH_BYTES = 1024;
 
-/** About how fast a watch catches up. */
-const READ_PER_MS = { events: 1000, bytes: 256 * 1024 };
-
 const TOO_MANY = "etcdserver: too many watches on this member; cancel some or use another member";
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const EMPTY_RANGE = "mvcc: watcher range is empty";
@@ -137,7 +134,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     } else this.#send(batch.encodeAfter(head));
     if (open.isQuiet !== undefined) open.isQuiet = false;
     this.#context.watchUsage.events += batch.events.length;
-    if (!watch.isSynced) this.#stream.call.lane.spendAllowance(estimateReadMs(batch));
+    if (!watch.isSynced) this.#stream.call.lane.noteSharedWork();
   }
 
   onCompacted(watch: Watch, compactRevision: number): void {
@@ -366,11 +363,6 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#context.watchUsage.streams -= 1;
     this.#context.streams.delete(this);
   }
-}
-
-/** Estimates the time that the hub took to read a batch from the history. */
-function estimateReadMs({ events, bytes }: WatchBatch): number {
-  return events.length / READ_PER_MS.events + bytes / READ_PER_MS.bytes;
 }
 
 function selectKnownFilters(filters: readonly FilterType[]): FilterType[] {

@@ -333,14 +333,14 @@ test("beyond the memory limit only small streams get watches, until others are c
   expect(isRejected(other, 7000)).toBe(false);
 });
 
-test("a long history counts towards its client's allowance, but live events do not", () => {
+test("a long history counts as shared work for its connection, but live events do not", () => {
   const { stream, node } = openWatchStream();
-  const spend = vi.spyOn(stream.call.lane, "spendAllowance");
+  const note = vi.spyOn(stream.call.lane, "noteSharedWork");
   create(stream, "a");
   for (let count = 0; count < 1500; count++) put(node, "a");
   node.watches.flush();
-  expect(spend).not.toHaveBeenCalled();
+  expect(note).not.toHaveBeenCalled();
   create(stream, "a", { startRevision: 1n });
   runToEnd(node.watches.catchUp());
-  expect(spend).toHaveBeenCalledOnce();
+  expect(note).toHaveBeenCalledOnce();
 });
