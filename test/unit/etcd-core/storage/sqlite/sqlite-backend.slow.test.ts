@@ -77,7 +77,7 @@ test("a bbolt file can be read while it is written, and fails if its view is clo
   commitEach(backend, 2, 40, 100_000);
   const view = backend.takeView();
   let early: Promise<Uint8Array[]> | undefined;
-  await view.streamBboltFile(({ chunks }) => (early = Array.fromAsync(chunks)));
+  await view.streamBboltFile(({ chunks }) => void (early = Array.fromAsync(chunks)));
   const late = await Array.fromAsync((await view.streamBboltFile()).chunks);
   expect(Buffer.concat((await early) ?? []).equals(Buffer.concat(late))).toBe(true);
 
