@@ -6,12 +6,12 @@
 import type { ClientRequest, OutgoingHttpHeaders } from "node:http";
 import { readBody } from "#lib/bytes/body-buffer.ts";
 import { toPlainBytes } from "#lib/bytes/bytes.ts";
-import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { describeNetworkFailure } from "./describe-network-failure.ts";
 import type { DialOptions } from "./dial.ts";
 import { parseDialTarget } from "./dial-target.ts";
-import { type ConnectionPool, finishRequest, startRequest } from "./http-request.ts";
+import { type ConnectionPool, finishRequest, isStaleConnection, startRequest } from "./http-request.ts";
 
 export interface RequestContent {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -97,7 +97,7 @@ export async function requestMember(
   } catch (error) {
     outgoing.destroy();
     // The member may have closed the pooled connection while it was idle. In that case, a GET is sent again.
-    const isStale = outgoing.reusedSocket && method === "GET" && getErrorCode(error) === "ECONNRESET";
+    const isStale = method === "GET" && isStaleConnection(outgoing, error);
     if (!isStale || timeout !== undefined)
       throw createUnreachableError(describeNetworkFailure(timeout ?? error), error);
   } finally {

@@ -8,6 +8,7 @@ import type {
   OutgoingHttpHeaders,
 } from "node:http";
 import type { Socket } from "node:net";
+import { getErrorCode } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { http } from "#lib/node-http.ts";
 import { type DialOptions, getReadyEvent, openSocket, TCP_KEEP_ALIVE_MS } from "./dial.ts";
@@ -86,6 +87,11 @@ export function startRequest(request: RequestOptions): ClientRequest {
   if (pool !== undefined) args.agent = pool;
   else args.createConnection = () => socket ?? connect(request);
   return http.request(args);
+}
+
+/** Whether a request may have failed only because the server had closed the pool's idle connection. */
+export function isStaleConnection(request: ClientRequest, error: unknown): boolean {
+  return request.reusedSocket && getErrorCode(error) === "ECONNRESET";
 }
 
 function connect(request: RequestOptions): Socket {

@@ -3,9 +3,11 @@
  * errors with advice.
  */
 
+import type { SecureContext } from "node:tls";
 import { getErrorCode } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
 import { readPemFile } from "../pki/pem-file.ts";
 import type { TlsFiles } from "../pki/tls.ts";
 import { chooseTrust } from "../pki/trust.ts";
@@ -14,7 +16,7 @@ import { buildBasicAuthHeader, type DialOptions } from "./dial.ts";
 import { type DialTarget, toDialTarget } from "./dial-target.ts";
 import { HandshakeAllowance } from "./handshake-allowance.ts";
 import { buildHeaders, type HttpResponse, type RequestContent, readResponse } from "./http-client.ts";
-import { startRequest } from "./http-request.ts";
+import { type ConnectionPool, isStaleConnection, startRequest } from "./http-request.ts";
 import { type Route, routeRequest } from "./route-request.ts";
 import {
   CLOSED,
@@ -31,6 +33,8 @@ export interface HttpRequest extends RequestContent {
   readonly signal?: AbortSignal;
   /** `manual` returns a redirect instead of following it, like the same option of `fetch`. */
   readonly redirect?: "manual";
+  /** Lets consecutive GET requests share a connection. A pool must only be used with one client. */
+  readonly pool?: ConnectionPool;
 }
 
 export interface HttpClientOptions extends DialOptions {
@@ -53,8 +57,8 @@ const REDIRECTS = new Set([300, 301, 302, 303, 307, 308]);
 const BAD_REDIRECT = "it redirects in a loop or to a non-HTTP URL";
 
 /**
- * An HTTP client for URLs that a user supplies. It has no connection pool, because the server could close an idle
- * connection just as a registration is sent over it.
+ * An HTTP client for URLs that a user supplies. A write always gets a new connection, because the server could close an
+ * idle one just as a registration is sent over it.
  */
 export class HttpClient {
   readonly #options: HttpClientOptions;
@@ -75,8 +79,13 @@ export class HttpClient {
       key: readPemFile(keyFile),
       ...(serverName !== undefined && { servername: serverName }),
     };
+    // Parsing the system's CAs takes over 30 ms, which Node would otherwise repeat for each connection.
+    let secureContext: SecureContext | undefined;
     return new HttpClient({
-      tls: () => ({ ...tls, ...chooseTrust(ca) }),
+      tls: () => {
+        secureContext ??= loadNodeTls().createSecureContext({ ...tls, ...chooseTrust(ca) });
+        return { ...tls, secureContext };
+      },
       proxyFor: (target) => proxy ?? chooseProxy(target, environment),
       dialTimeoutMs: DIAL_TIMEOUT_MS,
     });
@@ -160,9 +169,14 @@ function dropHeaders(request: SignalledRequest, names: RegExp): SignalledRequest
 async function sendOnce(url: URL, request: SignalledRequest, route: Route): Promise<HttpResponse> {
   const { method, body, signal } = request;
   signal.throwIfAborted();
+  const target = toDialTarget(url);
+  const pool = method === "GET" && route.direct !== undefined ? request.pool : undefined;
   const outgoing = startRequest({
-    target: toDialTarget(url),
-    socket: await route.connect(),
+    // The pool connects by itself if it finds that its idle connection has been closed.
+    ...route.direct,
+    target,
+    pool,
+    socket: pool?.hasIdle(target) ? undefined : await route.connect(),
     method,
     path: route.pathPrefix + url.pathname + url.search,
     headers: { Host: url.host, ...buildHeaders(request), ...route.headers },
@@ -170,7 +184,10 @@ async function sendOnce(url: URL, request: SignalledRequest, route: Route): Prom
   });
   try {
     return await readResponse(outgoing, body);
+  } catch (error) {
+    if (!isStaleConnection(outgoing, error)) throw error;
   } finally {
     outgoing.destroy();
   }
+  return sendOnce(url, request, route);
 }

@@ -4,7 +4,7 @@
  */
 import type { Socket } from "node:net";
 import { chooseTrust } from "../pki/trust.ts";
-import { buildBasicAuthHeader, dial, type ProxyDialOptions } from "./dial.ts";
+import { buildBasicAuthHeader, type DialOptions, dial, type ProxyDialOptions } from "./dial.ts";
 import { toDialTarget } from "./dial-target.ts";
 
 export interface Route {
@@ -14,12 +14,19 @@ export interface Route {
   readonly headers: Readonly<Record<string, string>>;
   /** Opens a connection that is ready for the request. */
   readonly connect: () => Promise<Socket>;
+  /** How to connect to the server. Undefined if the route leads through a proxy. */
+  readonly direct?: DialOptions | undefined;
 }
 
 export function routeRequest(url: URL, { proxy, ...options }: ProxyDialOptions): Route {
   const target = toDialTarget(url);
   if (proxy === undefined || target.secure)
-    return { pathPrefix: "", headers: {}, connect: () => dial(target, { ...options, proxy }) };
+    return {
+      pathPrefix: "",
+      headers: {},
+      direct: proxy === undefined ? options : undefined,
+      connect: () => dial(target, { ...options, proxy }),
+    };
   return {
     pathPrefix: url.origin,
     headers: buildBasicAuthHeader("Proxy-Authorization", proxy),

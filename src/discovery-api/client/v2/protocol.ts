@@ -3,8 +3,9 @@
 import { unreachable } from "#lib/assert.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
+import { ConnectionPool } from "#net/client/http-request.ts";
 import { NO_TLS, type TlsFiles } from "#net/pki/tls.ts";
-import { createTokenService } from "../http/token-service.ts";
+import { createTokenService, type TokenService } from "../http/token-service.ts";
 import { parseProxy } from "../http/token-url.ts";
 import type { InitialCluster } from "../registration/initial-cluster.ts";
 import type { RegistrationProgress } from "../registration/rules.ts";
@@ -72,7 +73,22 @@ export async function registerV2(
   watcher: RegistrationWatcher,
   signal: AbortSignal,
 ): Promise<RegistrationResult> {
-  const service = { ...createTokenService(request.tokenUrl, request.tls, request.proxy), signal };
+  const { url, http } = createTokenService(request.tokenUrl, request.tls, request.proxy);
+  // A registration takes about a dozen reads, each of which would otherwise need its own TLS handshake.
+  const pool = new ConnectionPool();
+  const pooled: TokenService["http"] = { request: (to, each) => http.request(to, { ...each, pool }) };
+  try {
+    return await runRegistration({ url, http: pooled, signal }, request, watcher);
+  } finally {
+    pool.close();
+  }
+}
+
+async function runRegistration(
+  service: TokenService & { readonly signal: AbortSignal },
+  request: RegistrationRequest,
+  watcher: RegistrationWatcher,
+): Promise<RegistrationResult> {
   const registration = new V2Registration(request);
   let step = registration.start();
   let reported = "";
@@ -89,7 +105,7 @@ export async function registerV2(
         break;
       case "pause":
         if (step.reason !== undefined) watcher.retry(step.reason, step.ms);
-        await pause(step.ms, signal);
+        await pause(step.ms, service.signal);
         step = registration.resume();
         break;
       case "complete":

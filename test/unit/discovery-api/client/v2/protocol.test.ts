@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import { parseTokenUrl } from "#discovery-api/client/http/token-url.ts";
 import { registerV2 } from "#discovery-api/client/v2/protocol.ts";
@@ -130,5 +131,38 @@ describe("a discovery URL", () => {
     ["http://d/new?size=3", /creates a new token on each request/],
   ])("is rejected if it is %s", (given, message) => {
     expect(() => parseTokenUrl(given)).toThrow(message);
+  });
+});
+
+describe("the connections of a registration", () => {
+  /** Serves a token of one member, and records each request's method and the number of its connection. */
+  async function register(isDropped: (seen: readonly string[]) => boolean): Promise<string[]> {
+    const sockets: Socket[] = [];
+    const seen: string[] = [];
+    const nodes: object[] = [];
+    const { url } = await serve(({ method, socket, url: path = "" }, response) => {
+      if (!sockets.includes(socket)) sockets.push(socket);
+      seen.push(`${method} ${sockets.indexOf(socket)}`);
+      if (isDropped(seen)) return void socket.destroy();
+      if (path.includes("_config")) return json(response, 200, { node: { value: "1" } });
+      if (method === "PUT")
+        nodes.push({ key: path.split("?")[0], value: "m=http://a:1", createdIndex: 12, modifiedIndex: 12 });
+      if (method === "PUT" || path.includes("wait=true"))
+        return json(response, 200, { action: "create", node: nodes[0] });
+      return json(response, 200, { node: { key: "/t", dir: true, nodes } });
+    });
+    const request = { tokenUrl: `${url}/t`, name: "m", peerUrls: ["http://a:1"], tls: NO_TLS };
+    await registerV2(request, { ...watcher, retry: (reason) => expect.unreachable(reason) }, NEVER);
+    await expect.poll(() => sockets.filter(({ destroyed }) => !destroyed).length).toBe(0);
+    return seen;
+  }
+
+  test("the reads share one, and the write has its own", async () => {
+    expect(await register(() => false)).toEqual(["GET 0", "GET 0", "PUT 1", "GET 0", "GET 0", "GET 0"]);
+  });
+
+  test("a read is repeated at once if the service has closed the shared one", async () => {
+    const seen = await register(({ length }) => length === 2);
+    expect(seen.slice(0, 4)).toEqual(["GET 0", "GET 0", "GET 1", "PUT 2"]);
   });
 });
