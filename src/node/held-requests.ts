@@ -15,11 +15,12 @@ const respondNotStarted: RequestListener = (_incoming, outgoing) => {
 export class HeldRequests {
   readonly #held = new Map<ServerResponse, IncomingMessage>();
   #handler: RequestListener | undefined;
+  #rejectedPath: string | undefined;
 
   readonly onRequest: RequestListener = (incoming, outgoing) => {
     if (this.#handler !== undefined) {
       this.#handler(incoming, outgoing);
-    } else if (this.#held.size >= REQUESTS_MAX) {
+    } else if (this.#held.size >= REQUESTS_MAX || this.#isRejected(incoming)) {
       respondNotStarted(incoming, outgoing);
     } else {
       this.#held.set(outgoing, incoming);
@@ -40,9 +41,24 @@ export class HeldRequests {
     this.#held.clear();
   }
 
+  /** Responds with 503 to the requests for a path, whether they are held or arrive before the result is disposed. */
+  rejectPath(path: string): Disposable {
+    this.#rejectedPath = path;
+    for (const [outgoing, incoming] of this.#held) {
+      if (!this.#isRejected(incoming)) continue;
+      this.#held.delete(outgoing);
+      respondNotStarted(incoming, outgoing);
+    }
+    return { [Symbol.dispose]: () => (this.#rejectedPath = undefined) };
+  }
+
   /** Responds with 503 to the held requests and all later ones, unless `release` was called. */
   close(): void {
     if (this.#handler === undefined) this.release(respondNotStarted);
+  }
+
+  #isRejected({ url }: IncomingMessage): boolean {
+    return this.#rejectedPath !== undefined && url === this.#rejectedPath;
   }
 }
 

@@ -27,7 +27,7 @@ import { V2Api } from "./api/v2/api.ts";
 import { createV3Api, type V3Api } from "./api/v3/api.ts";
 import { GRPC_OVERHEAD_BYTES } from "./api/v3/context.ts";
 import { Gateway } from "./api/v3/gateway/gateway.ts";
-import { type Bootstrap, bootstrap } from "./bootstrap/bootstrap.ts";
+import { type Bootstrap, bootstrap, getDiscoveryToken } from "./bootstrap/bootstrap.ts";
 import type { ClusterClient } from "./bootstrap/cluster-client.ts";
 import { HeldConnections, HeldRequests } from "./held-requests.ts";
 import type { StopReason } from "./member/engine.ts";
@@ -274,14 +274,19 @@ class MemberLifecycle {
     return side;
   }
 
-  #bootstrap(tls: ConnectTls, signal: AbortSignal): Promise<Bootstrap> {
+  async #bootstrap(tls: ConnectTls, signal: AbortSignal): Promise<Bootstrap> {
+    const config = this.#config;
+    // Founders from a list ask each other whether the cluster is already running. Two that start together would each hold
+    // the other's request until it times out. A founder has no data, so it has nothing to tell.
+    const isListedFounder = config.initialClusterState === "new" && getDiscoveryToken(config) === "";
+    using _rejecting = isListedFounder ? this.#held.peers.rejectPath("/members") : undefined;
     const client: ClusterClient = {
       fetchMembers: (url, timeoutMs) => getMembers(url, { tls, timeoutMs }),
       fetchVersion: (url, timeoutMs) => getVersion(url, { tls, timeoutMs }),
       isDowngradeEnabled: (url, timeoutMs) => getDowngradeEnabled(url, { tls, timeoutMs }),
     };
     const logger = this.#log.child({ caller: "node/bootstrap" });
-    return bootstrap(this.#config, { names: systemResolver, client, logger, signal });
+    return await bootstrap(config, { names: systemResolver, client, logger, signal });
   }
 
   #logStart(isRestart: boolean): void {

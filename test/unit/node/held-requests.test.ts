@@ -42,6 +42,27 @@ test("at most 1,024 requests are held, and the next one gets 503", () => {
   expect(all.at(-1)?.outgoing.statusCode).toBe(503);
 });
 
+test("one path gets 503 while it is rejected, and other requests stay held", () => {
+  const held = new HeldRequests();
+  const ask = (url: string): ServerResponse => {
+    const { incoming, outgoing } = exchange();
+    incoming.url = url;
+    held.onRequest(incoming, outgoing);
+    return outgoing;
+  };
+  const rejected = [ask("/members")];
+  const kept = [ask("/raft")];
+  const rejecting = held.rejectPath("/members");
+  rejected.push(ask("/members"));
+  kept.push(ask("/version"));
+  rejecting[Symbol.dispose]();
+  kept.push(ask("/members"));
+  const handled: ServerResponse[] = [];
+  held.release((_incoming, outgoing) => handled.push(outgoing));
+  expect(rejected.map(({ statusCode }) => statusCode)).toEqual([503, 503]);
+  expect(handled.map(({ req }) => req.url)).toEqual(kept.map(({ req }) => req.url));
+});
+
 test("closing answers held and later requests with 503, unless they were released", () => {
   const held = new HeldRequests();
   const waits = exchange();

@@ -1,5 +1,6 @@
 /** Starts whole members from their flags, and checks as a client that each flag takes effect. */
 import { once } from "node:events";
+import { createServer } from "node:http";
 import { connect } from "node:http2";
 import { hostname } from "node:os";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -23,7 +24,11 @@ const ROOT = { name: "root", password: "secret" };
 
 const reserveUrl = async (scheme = "http"): Promise<string> => `${scheme}://127.0.0.1:${await getFreePort()}`;
 
-async function start(flags: readonly string[], urls: { client?: string; peer?: string } = {}) {
+async function start(
+  flags: readonly string[],
+  urls: { client?: string; peer?: string } = {},
+  signal = new AbortController().signal,
+) {
   const url = urls.client ?? (await reserveUrl());
   const peerUrl = urls.peer ?? (await reserveUrl());
   const config = buildNodeConfig(
@@ -38,7 +43,7 @@ async function start(flags: readonly string[], urls: { client?: string; peer?: s
     ...flags,
   );
   const log = createLogger("info", () => {});
-  const member = await startMember(config, log, new AbortController().signal);
+  const member = await startMember(config, log, signal);
   if ("peerUrls" in member) throw new Error("the node has become a proxy");
   onTestFinished(() => member.stop());
   return { url, log };
@@ -271,4 +276,26 @@ test("a member uses its peer certificate to join, to forward lease requests and 
   expect((await send(url, "/v3/lease/keepalive", request)).body).toContain('"TTL":"600"');
   expect((await send(url, "/v3/lease/timetolive", request)).body).toContain('"grantedTTL":"600"');
   await expect.poll(async () => (await send(url, "/ui/")).body).toContain("No lag");
+});
+
+test("a founder that is asking its peers tells them at once that it has not started", async () => {
+  const peerUrl = await reserveUrl();
+  const otherUrl = await reserveUrl();
+  // Like a second founder, this peer does not respond before it has got a response itself.
+  const other = createServer().listen(Number(new URL(otherUrl).port), "127.0.0.1");
+  onTestFinished(() => void other.close().closeAllConnections());
+  await once(other, "listening");
+  const asked = once(other, "request");
+  const stopping = new AbortController();
+  const flags = [`--initial-cluster=a=${peerUrl},b=${otherUrl}`];
+  const starting = start(flags, { peer: peerUrl }, stopping.signal);
+  onTestFinished(async () => {
+    stopping.abort();
+    await Promise.allSettled([starting]);
+  });
+
+  await asked;
+  expect(await send(peerUrl, "/members")).toMatchObject({ status: 503, body: "not started\n" });
+  other.closeAllConnections();
+  await expect.poll(async () => (await send(peerUrl, "/members")).status).toBe(200);
 });
