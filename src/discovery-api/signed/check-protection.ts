@@ -1,4 +1,4 @@
-/** The rule that a machine never joins with less protection than its cluster has (docs/troubleshoot/doctor.md). Pure. */
+/** The rule that a machine never joins with less protection than its cluster has (docs/troubleshoot/agent-errors.md). Pure. */
 
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";

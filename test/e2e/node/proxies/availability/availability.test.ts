@@ -1,6 +1,8 @@
 /**
  * A proxy stays up, and stays with its cluster. Clients write through every kind of proxy while things happen to real etcd
- * members. See docs/internals/testing.md for the options.
+ * members. Run it with `--silent=false` to see each proxy's longest gap between writes. `TEST_COMPARE_PROXIES=true` also
+ * measures the proxies of the previous release and of etcd 3.5, and `TEST_DNS_OUTAGE_SECONDS` sets how long the name server
+ * is silent.
  */
 import { rmSync } from "node:fs";
 import { describe, type TestContext, test } from "vitest";
