@@ -196,7 +196,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const conditions = [
     `load     ${readWrkVersion()}, ${readDnsperfVersion()}, ${readH2loadVersion()}; ${run.rounds} rounds of ${run.seconds} s in turn, the median counts`,
     processes.pinned
-      ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0; overload and breadth use all cores"
+      ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0; overload and breadth use all cores, and breadth has shorter rounds"
       : "cores    not pinned: servers and load share all cores",
   ];
   process.stdout.write(

@@ -2,7 +2,8 @@
 import { align, formatNumber, type Outcome, type Ratio, type Unit } from "../report.ts";
 
 const TITLE =
-  "quorate's cost divided by its peer's, worst first: above 1 is worse. `ratio` is for wall time, unless `ours` has another unit.";
+  "quorate's cost divided by its peer's, worst first: above 1 is worse. `ratio` is for wall time, unless `ours` has another unit, " +
+  "and `CPU` is for CPU time. `aim` is the highest ratio that we accept.";
 
 export function hasFailed({ ours, peer, baseline }: Ratio): boolean {
   return [ours, peer, baseline].some((outcome) => outcome?.type === "failed");
