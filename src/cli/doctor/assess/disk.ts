@@ -34,7 +34,8 @@ export function assessDisk(facts: DiskFacts, electionMs: number): ReportSection 
     typicalMs === undefined
       ? ""
       : `; fsync takes ${typicalMs.toFixed(1)} ms, so the election timeout should be at least ${neededMs} ms`;
-  return { name: "disk", seen: `${dataDir} (${KIND_LABELS[kind]})${speed}`, findings };
+  const label = facts.problem === undefined ? KIND_LABELS[kind] : "not examined";
+  return { name: "disk", seen: `${dataDir} (${label})${speed}`, findings };
 }
 
 function* assessDirectory(facts: DiskFacts): Generator<Finding> {
