@@ -227,7 +227,7 @@ export const SERVE_FLAGS = {
       each: parseDomain,
     }),
     "dns-name-server-address": list(
-      "IP addresses of the name servers inside a zone; defaults to the address in --listen-dns, if it has just one",
+      "IP addresses of the name servers inside a zone; defaults to the address in --listen-dns, if it has just one besides loopback",
       {
         placeholder: "ADDRESS",
         each: parseAddress,
