@@ -53,7 +53,7 @@ export function openOwnFolder({
   try {
     const folder = join(realpathSync(base), "quorate");
     if (!isProtected(dirname(folder))) return undefined;
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    if (!existsSync(folder)) mkdirSync(folder, { mode: 0o700 });
     const stats = lstatSync(folder);
     const isPrivate = stats.isDirectory() && stats.uid === process.geteuid?.() && (stats.mode & 0o077) === 0;
     return isPrivate ? folder : undefined;
