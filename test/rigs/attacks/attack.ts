@@ -27,7 +27,7 @@ export interface DelayLimits {
 
 export interface Attack {
   /**
-   * `service` runs with `--public`, and `default-service` has no limits. At `newcomer-service`, each request of the
+   * `service` runs with `--public`, and `default-service` without it. At `newcomer-service`, each request of the
    * ordinary client comes from a new network, as a booting member's does.
    */
   readonly target: "service" | "default-service" | "newcomer-service" | "node";

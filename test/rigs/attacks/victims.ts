@@ -38,7 +38,8 @@ export interface RunningVictim {
 
 const FLAGS: Readonly<Record<VictimKind, string>> = {
   service: "--public discovery.test",
-  "default-service": "",
+  // A service promises to stay within the memory that it plans with, which by default is all that the machine has.
+  "default-service": "--memory-limit 512",
   "newcomer-service": `--trust-proxy ${PROXY_ADDRESS}`,
   // This service has no rate limits, because they would stop a flood before it reaches its handler.
   "filled-service":
