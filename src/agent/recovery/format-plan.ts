@@ -165,8 +165,13 @@ export function listPlanWarnings(
     machines,
     getTarget(request) ?? { time: "latest" },
   );
-  for (const { name, obstacle } of decision.type === "plan" ? decision.joins : [])
-    if (obstacle !== undefined) warnings.push(`${name} cannot join the new cluster: ${obstacle.problem}.`);
+  for (const { name, obstacle, isDeferred } of decision.type === "plan" ? decision.joins : []) {
+    if (obstacle === undefined) continue;
+    const repair = isDeferred
+      ? ` The version that it needs cannot run on its present data, so only after the recovery, ${obstacle.advice}.`
+      : "";
+    warnings.push(`${name} cannot join the new cluster: ${obstacle.problem}.${repair}`);
+  }
   if (decision.type === "plan" && decision.isLossless) return warnings;
   const damaged = machines.filter(
     ({ data, lineage }) => data?.damage !== undefined && !isReplaced(lineage, data.clusterId),

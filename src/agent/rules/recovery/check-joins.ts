@@ -5,10 +5,17 @@
 
 import { checkProtection, findWeakness } from "#discovery-api/signed/check-protection.ts";
 import { SIDES } from "#discovery-api/signed/protection.ts";
-import { checkVersion, type ProgramVersion, parseMinor } from "#etcd-core/cluster/check-version.ts";
+import {
+  checkStoredVersion,
+  checkVersion,
+  type DataFormat,
+  type ProgramVersion,
+  parseMinor,
+} from "#etcd-core/cluster/check-version.ts";
 import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { checkRevoked } from "../health/compare-settings.ts";
+import { isReplaced } from "../lineage.ts";
 import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
 import { checkQuota } from "../space.ts";
 import type { KnownCluster } from "./known-clusters.ts";
@@ -18,6 +25,11 @@ export interface PlannedJoin {
   readonly name: string;
   /** Why the machine could not join. */
   readonly obstacle: Problem | undefined;
+  /**
+   * Whether the obstacle can only be repaired after the recovery, because the version that the machine needs cannot run
+   * on its present data. Installed earlier, it would stop the member, and the agent there would advise going back.
+   */
+  readonly isDeferred: boolean;
 }
 
 interface KnownData {
@@ -53,12 +65,55 @@ export function checkJoins(
   return machines
     .filter(({ instance }) => instance !== source.machine.instance)
     .filter(({ data }) => data?.state !== "left" && !leftIds.includes(data?.memberId ?? ""))
-    .map((machine) => ({ name: machine.name, obstacle: findObstacle(machine, source) }));
+    .map((machine) => planJoin(machine, source, machines));
+}
+
+function planJoin(
+  machine: AnsweringMachine,
+  source: RecoverySource,
+  machines: readonly AnsweringMachine[],
+): PlannedJoin {
+  const { name } = machine;
+  const version = findVersionProblem(machine, source.machine);
+  const needed = { own: getProgramVersion(source.machine)?.own ?? "" };
+  const mustWait =
+    version !== undefined &&
+    findDataMismatch(machine, needed, predictFormat(machine, machines)) !== undefined;
+  const obstacle = findObstacle(machine, source, mustWait ? undefined : version);
+  return { name, obstacle: obstacle ?? version, isDeferred: mustWait && obstacle === undefined };
+}
+
+/** Returns why the agent would not start this program, by default the installed one, on the machine's present data. */
+export function findDataMismatch(
+  machine: AnsweringMachine,
+  program = getProgramVersion(machine),
+  format = machine.data?.format,
+): Problem | undefined {
+  const { data, lineage } = machine;
+  if (data?.state !== "intact" || isReplaced(lineage, data.clusterId)) return undefined;
+  return catchProblem(() => checkStoredVersion(program, format));
+}
+
+/**
+ * Predicts the format that the next start will find. A running member's files were last read before its start, if they
+ * existed then, and the cluster version has since risen to that of the oldest member.
+ */
+function predictFormat(
+  { data, member }: AnsweringMachine,
+  machines: readonly AnsweringMachine[],
+): DataFormat | undefined {
+  if (parseMinor(member?.version ?? "") === undefined) return data?.format;
+  const running = machines
+    .filter((other) => other.data?.clusterId === data?.clusterId)
+    .flatMap((other) => parseMinor(other.member?.version ?? "") ?? []);
+  const minor = Math.max(Math.min(...running), parseMinor(data?.format?.clusterVersion ?? "") ?? 0);
+  return { clusterVersion: `3.${minor}.0`, hasV2Entries: minor <= 5, hasStaleLearners: false };
 }
 
 function findObstacle(
   machine: AnsweringMachine,
   { machine: first, bytes }: RecoverySource,
+  versionProblem: Problem | undefined,
 ): Problem | undefined {
   const shortage = findShortage(machine, bytes, 1);
   if (shortage !== undefined)
@@ -70,7 +125,7 @@ function findObstacle(
   const voter = { role: "leader", dbBytes: bytes, quotaBytes: first.quotaBytes } as const;
   return (
     obstacle ??
-    findVersionProblem(machine, first) ??
+    versionProblem ??
     findProtectionProblem(machine, first) ??
     catchProblem(() => checkRevoked(machine, [first])) ??
     catchProblem(() => checkQuota(quotaBytes, [voter]))

@@ -11,7 +11,7 @@ import { REPORTED_GENERATION_MAX, toGeneration } from "../lineage.ts";
 import { hasLeader } from "../machine-status.ts";
 import type { AnsweringMachine, MachineSurvey, SilentMember } from "../machine-survey.ts";
 import type { Attempt } from "./attempt.ts";
-import { checkJoins, findWeakStart, type PlannedJoin } from "./check-joins.ts";
+import { checkJoins, findDataMismatch, findWeakStart, type PlannedJoin } from "./check-joins.ts";
 import { chooseSource, describeConflict, findRival, type RecoveryCommand } from "./choose-source.ts";
 import {
   identifyMember,
@@ -45,7 +45,10 @@ export interface RecoveryPlan {
   readonly backsUp: boolean;
   readonly generation: number;
   readonly size: number;
-  /** The other machines. One that could not join is only here if the cluster gets its full size without it. */
+  /**
+   * The other machines. One that could not join is only here if the cluster gets its full size without it, or if its
+   * repair is deferred.
+   */
   readonly joins: readonly PlannedJoin[];
   /** The silent voters that the operator must still declare gone. The plan must not run while there are any. */
   readonly unconfirmed: readonly SilentMember[];
@@ -187,16 +190,21 @@ function checkFitness(
 ): RecoveryObstacle | undefined {
   const adviseRepair = (name: string, { advice = "repair that" }: Problem): string =>
     `on ${name}, ${advice}; restart \`quorate join\` there if you have changed its program or settings, and run the command again`;
-  const own = chosen.obstacle ?? findWeakStart(chosen, machines);
+  const isFullSize = 1 + joins.filter(({ obstacle }) => obstacle === undefined).length >= size;
+  // If the chosen machine's etcd fits neither the others' data nor its own, it is the one that has the wrong version.
+  const mayBeWrong = !isFullSize && joins.some(({ isDeferred }) => isDeferred);
+  const own =
+    chosen.obstacle ?? findWeakStart(chosen, machines) ?? (mayBeWrong ? findDataMismatch(chosen) : undefined);
   if (own !== undefined)
     return {
       type: "unfit",
       problem: `${chosen.name} could not start the new cluster: ${own.problem}`,
       advice: adviseRepair(chosen.name, own),
     };
-  const unable = joins.filter(({ obstacle }) => obstacle !== undefined);
+  // Stopping the agent is no way around a deferred repair: only a recovery in which it takes part fences its cluster.
+  const unable = joins.filter(({ obstacle, isDeferred }) => obstacle !== undefined && !isDeferred);
   const [first] = unable;
-  if (first?.obstacle === undefined || 1 + joins.length - unable.length >= size) return undefined;
+  if (first?.obstacle === undefined || isFullSize) return undefined;
   const others = unable.slice(1).map(({ name }) => name);
   const more = others.length === 0 ? "" : ` (nor could ${others.join(" or ")})`;
   return {

@@ -139,6 +139,54 @@ test(
 );
 
 test(
+  "a split ends first, if the other side could not run on its data with the version that it needs to join",
+  scenario(async ({ world, operator, m1, m2, m3, lose, wait, fail, succeed }) => {
+    await lose(m3);
+    const heal = world.network.block((from, to) => [from, to].includes(m1) && [from, to].includes(m2));
+    m1.version = "3.7.1";
+    m1.powerOff().powerOn();
+    await wait(10);
+    for (const [own, other] of [
+      [m1, m2],
+      [m2, m1],
+    ] as const) {
+      const reconnect = world.network.partition(own, operator);
+      await succeed({ machines: [own], gone: [other.name, "m3"] });
+      reconnect();
+    }
+    heal();
+    await wait(10);
+    const machines = [m1, m2];
+    expect((await fail({ machines })).message).toContain("the cluster has split");
+
+    const recovery = operator.recover({ machines, from: "m1" });
+    await wait(30);
+    expect(world.leaders.map(({ host }) => host.name)).toEqual(["m1"]);
+    expect(m2.advice).toContain("install etcd 3.7");
+    for (const host of [m2, world.addHost()]) {
+      host.version = "3.7.1";
+      host.powerOff().powerOn();
+    }
+    const { output, error } = await recovery;
+    expect(error).toBeUndefined();
+    expect(output).toMatch(/Warning: m2 cannot join .* too old .* after the recovery, install etcd 3\.7/);
+  }),
+);
+
+test(
+  "a recovery from a machine whose etcd is too new for its data asks to repair that machine, and not the others",
+  scenario(async ({ m1, moveAll, wait, fail, succeed }) => {
+    m1.version = "3.7.1";
+    await moveAll();
+    expect((await fail({ from: "m1" })).message).toMatch(/too new for its data.*on m1, install etcd 3\.5/);
+    m1.version = "3.5.30";
+    m1.powerOff().powerOn();
+    await wait(10);
+    expect(await succeed({ from: "m1" })).toContain("has 3 of 3 members");
+  }),
+);
+
+test(
   "new machines that have lost the token as well ask for the size instead of guessing it",
   scenario(async ({ world, m1, m2, m3, lose, wait, fail, succeed }) => {
     await lose(m1, m2, m3);
