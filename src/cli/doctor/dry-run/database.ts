@@ -6,7 +6,9 @@ import { findNewestSnapshot } from "#cli/support/newest-snapshot.ts";
 import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { type DataPaths, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { findNewestGeneration, getGenerationPath } from "#etcd-core/storage/generations.ts";
 import { inspectBbolt } from "#etcd-core/storage/open-backend.ts";
+import { checkHeader } from "#etcd-core/storage/sqlite/check-header.ts";
 import { readContents } from "#etcd-core/wal/contents.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
@@ -37,6 +39,8 @@ export function* tryDatabase(
         `${snapshots} contains a database, but there is no write-ahead log in ${wal}`,
         `if the log is elsewhere, set --wal-dir; otherwise ${REPLACE}`,
       );
+    const generation = program !== "etcd" && has(".sqlite") ? findNewestGeneration(snapshots) : 0;
+    if (generation > 0) yield* tryOwnDatabase(getGenerationPath(snapshots, generation));
     if (hasEtcdDatabase || !has(".snap") || has(".snap.db")) return;
     if (!has(".sqlite")) yield error("database_unusable", `the database in ${snapshots} is missing`, REPLACE);
     else if (program === "etcd")
@@ -46,11 +50,23 @@ export function* tryDatabase(
         "start `quorate node`, or migrate back to etcd (see `quorate docs cluster/migrate back-to-etcd`)",
       );
   } catch (failure) {
-    // A system error, such as a missing permission, does not mean that the database is damaged.
-    const isUnread = failure instanceof Error && "syscall" in failure;
-    const fix = isUnread ? "check the file's owner and mode, and run doctor as the member's user" : REPLACE;
-    yield error("database_unusable", `cannot use ${path}: ${getErrorMessage(failure)}`, fix);
+    yield describeUnusable(path, failure);
   }
+}
+
+function* tryOwnDatabase(path: string): Generator<Finding> {
+  try {
+    checkHeader(path);
+  } catch (failure) {
+    yield describeUnusable(path, failure);
+  }
+}
+
+function describeUnusable(path: string, failure: unknown): Finding {
+  // A system error, such as a missing permission, does not mean that the database is damaged.
+  const isUnread = failure instanceof Error && "syscall" in failure;
+  const fix = isUnread ? "check the file's owner and mode, and run doctor as the member's user" : REPLACE;
+  return error("database_unusable", `cannot use ${path}: ${getErrorMessage(failure)}`, fix);
 }
 
 function* tryLog(

@@ -26,7 +26,7 @@ import { damagedBackendError, wrapSqliteError } from "./sqlite-failure.ts";
 export const PAGE_BYTES = 4096;
 
 /** "quor", stored in the file header. */
-const APPLICATION_ID = 0x7175_6f72;
+export const APPLICATION_ID = 0x7175_6f72;
 
 /** A member rejects a received file unless its schema has exactly this text. A change needs a new `SQLITE_FORMAT`. */
 const SCHEMA = `

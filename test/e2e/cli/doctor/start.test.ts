@@ -1,9 +1,9 @@
 /** Doctor predicts what the start of a real member does. It runs in this process, which is cheaper than the command. */
-import { cpSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { cpSync, globSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
-import { etcd35 } from "#test/support/lab/binaries.ts";
+import { etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import {
   DUPLICATE,
   etcdctl,
@@ -107,6 +107,30 @@ test("doctor reports an old data directory or a refusal before an incomplete tok
   expect(await examineCodes(buildMemberCommand(member))).toEqual(["log_gone"]);
   writeFileSync(join(member.dataDir, "member/snap/db"), "damaged");
   expect(await examineCodes(buildMemberCommand(member))).toEqual(["database_unusable"]);
+});
+
+test("doctor reports a node's truncated database, and leaves the folder of a sound one as it is", async (context) => {
+  const [lab, node] = openLab(context, quorateNode);
+  const member = await startSingleMember(lab, node, "a");
+  const [path = ""] = globSync(join(member.dataDir, "member/snap/*.sqlite"));
+  const expectSound = async (): Promise<void> => {
+    const files = readdirSync(dirname(path));
+    expect(listCodes(await examine([member.dataDir]))).not.toContain("database_unusable");
+    expect(readdirSync(dirname(path))).toEqual(files);
+  };
+  await member.program.stop("SIGKILL");
+  await expectSound();
+  const restarted = await startAgain(lab, node, member, { flags: [] });
+  await waitUntilReady([restarted]);
+  await restarted.program.stop();
+  await expectSound();
+
+  for (const size of [statSync(path).size - 4096, 0]) {
+    truncateSync(path, size);
+    expect(listCodes(await examine([member.dataDir]))).toContain("database_unusable");
+    const { program } = await startAgain(lab, node, member, { flags: [] });
+    await program.waitForOutput(/v3 database .*remove this member/);
+  }
 });
 
 test("doctor first reports a discovery service that cannot write", async (context) => {
