@@ -7,6 +7,8 @@ import { DefaultReporter, type TestCase, type TestModule, type TestSpecification
 const COUNTS_FILE = join(import.meta.dirname, "../.cache/test-counts.txt");
 
 const PROGRESS_INTERVAL_MS = 10_000;
+/** The summary repeats each failure in full. */
+const FAILURE_LINES_MAX = 20;
 
 export class TestReporter extends DefaultReporter {
   #files = { total: 0, done: 0 };
@@ -40,7 +42,8 @@ export class TestReporter extends DefaultReporter {
     const result = test.result();
     if (result.state !== "failed") return;
     this.log(`Failed: ${test.module.relativeModuleId} > ${test.fullName}`);
-    for (const { message } of result.errors) this.log(`  ${message.split("\n", 1)[0]}`);
+    for (const { message, diff = "" } of result.errors)
+      for (const line of `${message}\n${diff}`.trim().split("\n", FAILURE_LINES_MAX)) this.log(`  ${line}`);
   }
 
   override onTestRunEnd(...args: Parameters<DefaultReporter["onTestRunEnd"]>): void {
