@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { findProgram } from "#test/support/lab/binaries.ts";
 import { HERE, openLab } from "#test/support/lab/lab.ts";
 import { extractCommands } from "#test/support/lab/typed.ts";
-import { pasteReadme, README, readmeTools, ROOT, TUTORIAL } from "./paste-readme.ts";
+import { pasteReadme, README, ROOT, readmeTools, TUTORIAL } from "./paste-readme.ts";
 
 test("the README works when it is pasted from top to bottom in a fresh clone", async (context) => {
   const [lab] = openLab(context, readmeTools);

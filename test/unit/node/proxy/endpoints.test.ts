@@ -1,4 +1,5 @@
 /** The order in which the proxy tries members, and which members it skips. */
+import { Socket } from "node:net";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { must } from "#lib/assert.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
@@ -56,6 +57,22 @@ test("the proxy logs why it leaves a member, and does not return before that mem
   expect(lines.map((line) => JSON.parse(line) as unknown)).toMatchObject([
     { msg: "proxy left a member", endpoint: M[0], reason: "no leader" },
   ]);
+});
+
+test("the proxy changes to its preferred member only after the last client of the present one has gone", () => {
+  const endpoints = open();
+  const preferred = get(endpoints, 0);
+  preferred.illness = "no leader";
+  endpoints.prefer(get(endpoints, 1));
+  const client = new Socket();
+  endpoints.assign(client);
+  preferred.illness = undefined;
+  preferred.isHealthy = true;
+  endpoints.rebalance();
+  expect(endpoints.confirmed()[0]?.url.text).toBe(M[1]);
+  client.emit("close");
+  endpoints.rebalance();
+  expect(endpoints.confirmed()[0]?.url.text).toBe(M[0]);
 });
 
 test("thirty proxies are spread as before once the members have restarted one by one", () => {

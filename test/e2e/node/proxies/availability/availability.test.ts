@@ -48,6 +48,12 @@ const VARIANTS = selectRows<readonly [string, "http" | "https", typeof etcd35]>(
 const formatDrop = (match: string): string =>
   `table ip cut { chain input { type filter hook input priority 0; ${match} drop; }; }`;
 
+/** Returns a proxy's log entries with this message. */
+function findLogged({ program }: Proxy, message: string, mark = 0): { endpoint: string }[] {
+  const lines = program?.output.slice(mark).split("\n") ?? [];
+  return lines.filter((line) => line.includes(`"${message}"`)).map((line) => JSON.parse(line));
+}
+
 /** Starts real etcdctl with a lease of 60 seconds, a lock and a watch through a proxy. */
 async function startHolders(network: Network, { name, url }: Proxy, context: TestContext) {
   const { expect } = context;
@@ -159,9 +165,23 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
       const { endpoints = [] } = await proxies.getConfig(proxy);
       return members.find(({ clientUrl }) => clientUrl === endpoints[0]);
     };
-    const listUsed = async () =>
-      (await Promise.all(proxies.tested.map(findMember))).map((host) => host?.name);
     const listOthers = (host: Host): Host[] => members.filter((each) => each !== host);
+    /** A proxy also changes to its preferred member once the last client of the present one has gone, which harms nobody. */
+    const expectToStay = async (
+      proxy: Proxy,
+      host: Host | undefined,
+      mark: number | undefined,
+      row: string,
+    ) => {
+      const title = `${row}: ${proxy.name} stays`;
+      const left = findLogged(proxy, "proxy left a member", mark);
+      const entry = expect.objectContaining({ endpoint: host?.clientUrl });
+      context.expect.soft(left, title).not.toContainEqual(entry);
+      const now = await findMember(proxy);
+      const preferred = findLogged(proxy, "proxy sends new connections to its preferred member");
+      const allowed = [host?.clientUrl, ...preferred.map(({ endpoint }) => endpoint)];
+      context.expect.soft(allowed, title).toContain(now?.clientUrl);
+    };
 
     const faults = {
       "hangs on its disk": {
@@ -201,20 +221,24 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
         await end(host);
         await network.waitUntilHealthy();
         for (const [at, proxy] of proxies.tested.entries()) {
-          const left = proxy.program?.output.slice(marks[at]).match(/^.*"proxy left a member".*$/gm) ?? [];
           const entry = { endpoint: host.clientUrl, reason: expect.stringMatching(/./) };
-          const now = await findMember(proxy);
-          const entries = left.map((line) => JSON.parse(line) as unknown);
-          if (hit.includes(proxy)) context.expect.soft(entries, row).toMatchObject([entry]);
-          else context.expect.soft(now?.name, `${row}: ${proxy.name} stays`).toBe(used[at]?.name);
+          if (hit.includes(proxy))
+            context.expect
+              .soft(findLogged(proxy, "proxy left a member", marks[at]), row)
+              .toMatchObject([entry]);
+          else await expectToStay(proxy, used[at], marks[at], row);
         }
         for (const proxy of hit) spared.delete(proxy);
         victim = host;
       }
     }
 
-    const used = await listUsed();
-    expect(used, "no proxy uses the last victim").not.toContain(victim.name);
+    const used = await Promise.all(proxies.tested.map(findMember));
+    const marks = proxies.tested.map(({ program }) => program?.mark());
+    expect(
+      used.map((host) => host?.name),
+      "no proxy uses the last victim",
+    ).not.toContain(victim.name);
     const inHub = (command: string, ...args: string[]) =>
       network.lab.ok(command, args, { place: network.hub, env: { PATH: ADMIN_PATH } });
     await proxies.check("the name server is silent", UNDISTURBED, async () => {
@@ -230,7 +254,8 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
       await network.kill([victim]);
       await pause(SETTLE_MS);
     });
-    expect(await listUsed()).toEqual(used);
+    for (const [at, proxy] of proxies.tested.entries())
+      await expectToStay(proxy, used[at], marks[at], "a silent name server, and an election");
   });
 
   test("a proxy waits for its founders, and follows replacements and restores", async (context) => {
