@@ -1,6 +1,7 @@
 /** Every story, by the name that the recorder's `--only` takes. */
 import { agent, agentCluster } from "./agent.ts";
 import { dnsClustersInEtcd, dnsClustersInSqlite } from "./dns-clusters.ts";
+import { followedInEtcd, followedInSqlite } from "./followed.ts";
 import { node, nodeCluster } from "./node.ts";
 import { registryInEtcd, registryInSqlite } from "./registry.ts";
 import type { Story } from "./story.ts";
@@ -10,6 +11,8 @@ export const STORIES: Readonly<Record<string, Story>> = {
   "registry-etcd": registryInEtcd,
   "dns-clusters-sqlite": dnsClustersInSqlite,
   "dns-clusters-etcd": dnsClustersInEtcd,
+  "followed-sqlite": followedInSqlite,
+  "followed-etcd": followedInEtcd,
   node,
   "node-cluster": nodeCluster,
   agent,
