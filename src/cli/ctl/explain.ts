@@ -65,10 +65,10 @@ export async function findHint(
   if (otherwise === undefined && !WRONG_SERVER.test(text) && !text.includes(DISCOVERY_ONLY)) return undefined;
   const { diagnoseEndpoint } = await import("./connection/diagnose-endpoint.ts");
   const { endpoints: all, isSecure, tls } = await session.clientOptions();
-  const hints = (endpoints ?? all).map(
-    async (each) =>
-      (await diagnoseEndpoint(parseGrpcTarget(each, isSecure).text, tls, session.environment)) ?? otherwise,
-  );
+  const hints = (endpoints ?? all).map(async (each) => {
+    const url = parseGrpcTarget(each, isSecure).text;
+    return (await diagnoseEndpoint(url, tls, session.environment, session.values.cert)) ?? otherwise;
+  });
   return joinHints(await Promise.all(hints));
 }
 

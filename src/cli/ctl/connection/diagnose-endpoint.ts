@@ -5,6 +5,8 @@ import { describeProbeFailure, ServerProbe } from "#cli/support/server-probe.ts"
 import type { Environment } from "#lib/flags/parse.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { chooseProxyLikeGo } from "#net/client/choose-proxy.ts";
+import { findCertificateFaults } from "#net/pki/certificate-faults.ts";
+import { readCertificates } from "#net/pki/key-pair.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
 import { isUnknownAuthority } from "#net/pki/tls-error.ts";
 
@@ -15,11 +17,13 @@ const CERTIFICATE_FLAGS = "--cert=FILE --key=FILE";
 /**
  * Probes an endpoint, and returns a hint about what is wrong, or undefined if the server may well be a member.
  * @param url `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` …
+ * @param certFile The value of `--cert`.
  */
 export async function diagnoseEndpoint(
   url: string,
   tls: ClientTls,
   environment: Environment,
+  certFile = "",
 ): Promise<string | undefined> {
   const [, scheme = "", target = ""] = /^(\w+):\/\/(.*?)\/?$/.exec(url) ?? [];
   if (scheme.startsWith("http") && target.includes("/"))
@@ -33,6 +37,7 @@ export async function diagnoseEndpoint(
     );
   const probe = new ServerProbe(tls, PROBE_TIMEOUT_MS);
   const found = await probe.connect(url);
+  if (found.type === "wantsCertificate" && certFile !== "") return explainRejection(target, certFile);
   if (found.type !== "connected") {
     const fix = {
       refused: "check that the member is running and that --endpoints has its client port (usually 2379)",
@@ -55,4 +60,16 @@ export async function diagnoseEndpoint(
     return `${target} is not an etcd server; check --endpoints`;
   const other = await identifyServer(url, probe);
   return other && `${target} ${other.what}; ${other.fix}`;
+}
+
+/** The member's alert names the reason too, but it often gets lost when the connection is reset. */
+function explainRejection(target: string, certFile: string): string {
+  const fault = readCertificates(certFile)
+    .slice(0, 1)
+    .flatMap((certificate) => findCertificateFaults(certificate, { now: new Date(), usages: ["client"] }))
+    .find(({ code }) => code !== "expires_soon");
+  const rejection = `${target} rejects the certificate in ${certFile}`;
+  return fault === undefined
+    ? `${rejection}; use one that is not revoked, from the CA in the member's --trusted-ca-file`
+    : `${rejection}, which ${fault.what}; ${fault.fix}`;
 }

@@ -20,14 +20,14 @@ beforeEach(() => stopClock("setTimeout", "clearTimeout"));
 async function getHint(
   scheme: string,
   server: Server,
-  { cacert = "", insecureSkipTlsVerify = false } = {},
+  { cacert = "", insecureSkipTlsVerify = false, certFile = "", keyFile = "" } = {},
 ): Promise<string | undefined> {
   server.on("connection", (socket: Socket) => socket.on("error", () => undefined)).listen(0, "127.0.0.1");
   await once(server, "listening");
   onTestFinished(() => void server.close());
   const here = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const tls = openTlsFiles({ ...NO_TLS, caFile: cacert }, insecureSkipTlsVerify);
-  return (await diagnoseEndpoint(`${scheme}://${here}`, tls, {}))?.replaceAll(here, "HERE");
+  const tls = openTlsFiles({ ...NO_TLS, caFile: cacert, certFile, keyFile }, insecureSkipTlsVerify);
+  return (await diagnoseEndpoint(`${scheme}://${here}`, tls, {}, certFile))?.replaceAll(here, "HERE");
 }
 
 const createFixedServer = (answer: string): Server =>
@@ -111,4 +111,12 @@ test("ctl's hints explain each kind of TLS misconfiguration", async () => {
   expect(await getHint("https", strict, { cacert })).toBe(
     "HERE requires a client certificate from a CA that it trusts; set --cert=FILE --key=FILE",
   );
+});
+
+test.for([
+  [2, /^HERE rejects the certificate in \S+; use one that is not revoked/],
+  [-1, /^HERE rejects the certificate in \S+, which expired on .*; renew it/],
+] as const)("ctl's hint says why a certificate of %i days is rejected", async ([days, hint]) => {
+  const badCertificate = createFixedServer("\x15\x03\x03\0\x02\x02\x2a");
+  expect(await getHint("https", badCertificate, makeAuthority().issue("app", days))).toMatch(hint);
 });
