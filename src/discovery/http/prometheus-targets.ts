@@ -16,7 +16,7 @@ export async function serveTargets({ discovery, options }: HttpServices, c: Http
   if (discovery.observed.isLoading || discovery.storage.state.isCounting)
     return plainTextError(503, "the service is still reading its tokens; try again in a minute");
   const groups: TargetGroup[] = [];
-  for await (const cluster of readCandidates(discovery)) {
+  for await (const cluster of readCandidates(discovery, c.req.raw.signal)) {
     // On a public service, a stranger could otherwise make the operator's Prometheus connect to any address.
     if (options.publicHost !== undefined && cluster.createdBy === undefined) continue;
     groups.push(...listTargetGroups(cluster, options.clientPort, discovery.systemNow()));
@@ -25,7 +25,8 @@ export async function serveTargets({ discovery, options }: HttpServices, c: Http
   return c.json(groups, 200, NO_STORE);
 }
 
-async function* readCandidates(discovery: Discovery): AsyncGenerator<TokenCluster> {
+/** Ends early if the client has gone. Otherwise the searches of a Prometheus that times out would pile up. */
+async function* readCandidates(discovery: Discovery, gone: AbortSignal): AsyncGenerator<TokenCluster> {
   const { tokens, observed, health } = discovery;
   // Only a search finds the signed tokens, so skip it if there are none.
   let cursor: string | undefined;
@@ -35,12 +36,13 @@ async function* readCandidates(discovery: Discovery): AsyncGenerator<TokenCluste
       yield* step.clusters.filter(({ kind }) => kind === "signed");
       cursor = step.next;
       await ownLane.nextTurn();
-    } while (cursor !== undefined);
+    } while (cursor !== undefined && !gone.aborted);
   const entries = [...observed.list()]
     .filter(([, { state, fault }]) => state === "healthy" || fault !== undefined)
     .toSorted(([, a], [, b]) => Number(a.state === "silent") - Number(b.state === "silent"));
   for (const [at, [token]] of entries.entries()) {
     if (at % STEP_TOKENS === 0) await ownLane.nextTurn();
+    if (gone.aborted) return;
     const cluster = await tokens.findLive(token);
     if (cluster !== undefined) yield cluster;
   }

@@ -1,5 +1,5 @@
 /** What owners and operators see of running clusters. The looks are made up, so nothing connects to a member. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { formatTokenDetails, formatTokenList } from "#cli/commands/token/text.ts";
 import { startSession } from "#discovery/http/console/sign-in.ts";
 import type { TargetGroup } from "#discovery/rules/admin/scrape-targets.ts";
@@ -360,6 +360,18 @@ test("Prometheus' targets keep a learner and a member that is down, but no stran
   expect(await listTargets()).toEqual(all.toSpliced(2, 1));
   clock.now += 25 * HOUR_MS;
   expect(await listTargets()).toEqual([]);
+});
+
+test("the search for Prometheus' targets ends when the client has gone", async () => {
+  const { run, app, services } = await open();
+  for (const label of ["a", "b"]) await run(label, FOUNDERS);
+  const client = new AbortController();
+  const findLive = vi
+    .spyOn(services.discovery.tokens, "findLive")
+    .mockImplementation(async () => void client.abort());
+  const headers = { authorization: `Bearer ${ADMIN_KEY}` };
+  await app.request("/admin/targets", { headers, signal: client.signal });
+  expect(findLive).toHaveBeenCalledOnce();
 });
 
 test("a signed token's cluster is listed by its state, and among Prometheus' targets unless a stranger created it", async () => {
