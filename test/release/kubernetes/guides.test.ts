@@ -103,6 +103,10 @@ test("the previous release's charts upgrade without losing a write, beside a sub
     `helm package ${PREVIOUS_CHART} --app-version ${version}-test && PREVIOUS=$(ls $PWD/quorate-*.tgz)`,
   );
   await run(node, 'helm install discovery "$PREVIOUS" --set mode=discovery --wait');
+  // Helm waits for the pod, and kube-proxy routes the Service to it a moment later.
+  const doctor =
+    "kubectl exec service/discovery -- quorate doctor http://discovery.default.svc.cluster.local:8087";
+  await type(node, `\`\`\`console\n$ ${doctor}   # repeat until ready\nservice: … is healthy…\n\`\`\`\n`);
   await installPrevious(node, "etcd", 3, `"$PREVIOUS" --set ${CLUSTER_VALUES}`);
   const credentials = "kubectl exec etcd-0 -- quorate credentials --name app --format secret";
   await run(node, `${credentials} | kubectl apply --server-side -f -`);
