@@ -222,10 +222,8 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
         await network.waitUntilHealthy();
         for (const [at, proxy] of proxies.tested.entries()) {
           const entry = { endpoint: host.clientUrl, reason: expect.stringMatching(/./) };
-          if (hit.includes(proxy))
-            context.expect
-              .soft(findLogged(proxy, "proxy left a member", marks[at]), row)
-              .toMatchObject([entry]);
+          const left = findLogged(proxy, "proxy left a member", marks[at]);
+          if (hit.includes(proxy)) context.expect.soft(left, row).toMatchObject([entry]);
           else await expectToStay(proxy, used[at], marks[at], row);
         }
         for (const proxy of hit) spared.delete(proxy);
