@@ -8,10 +8,19 @@ const { BUNDLER, hasBundler, install } = require("./install.cjs");
 const { withLock } = require("./lock.cjs");
 const { ROOT, exitWithError, run } = require("./run.cjs");
 
+function checkInstallationFromGit() {
+  if (!isSupported(process.versions.node))
+    throw new Error(`cannot be installed from Git under Node ${process.version}; install Node 26 or newer`);
+  // npm would report success, and leave a link to a clone that it has deleted: https://github.com/npm/cli/issues/6984
+  if (process.env.npm_config_global === "true" && process.env.npm_config_install_links !== "true")
+    throw new Error(
+      "npm cannot install a Git URL globally; run `npm pack GIT_URL`, and `npm install --global` with that file",
+    );
+}
+
 async function prepare(stage) {
   // npm sets this variable while it builds another project's Git dependency.
-  if (process.env._PACOTE_NO_PREPARE_ && !isSupported(process.versions.node))
-    throw new Error(`cannot be installed from Git under Node ${process.version}; install Node 26 or newer`);
+  if (process.env._PACOTE_NO_PREPARE_) checkInstallationFromGit();
 
   const node = await chooseNode(stage);
   // `npm ci --omit=dev` sets this variable. There is no bundler then, and quorate runs from its sources.

@@ -1,9 +1,9 @@
 /** Installed outside a clone, quorate does the README's job. These tests see the last commit, not the working tree. */
-import { globSync, mkdirSync, rmSync } from "node:fs";
+import { globSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "vitest";
+import { expect, test } from "vitest";
 import { requireBoth } from "#test/support/lab/binaries.ts";
-import { openLab } from "#test/support/lab/lab.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { LONG_WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { NEWCOMERS_PATH, pasteReadme, ROOT, readmeTools } from "./paste-readme.ts";
@@ -13,23 +13,29 @@ const OPTIONS = {
   patienceMs: LONG_WAIT_TIMEOUT_MS,
 };
 
-test.for([
-  ["a packed file", "global"],
-  ["a Git URL", "global"],
-  ["a Git URL", "local"],
-])("the README works with an installation from %s that is %s", async ([source, scope], context) => {
-  const [lab] = openLab(context, requireBoth(readmeTools, namespaces));
-  const clone = join(lab.dir, "clone");
-  await lab.ok("git", ["clone", "--quiet", ROOT, clone]);
-  if (source === "a packed file")
-    await lab.ok("npm", ["pack", clone, "--pack-destination", lab.dir], OPTIONS);
-  const [spec = `git+file://${clone}`] = globSync(join(lab.dir, "*.tgz"));
-  const prefix = join(lab.dir, "prefix");
-  await lab.ok("npm", ["install", `--global=${scope === "global"}`, "--prefix", prefix, spec], OPTIONS);
-  rmSync(clone, { recursive: true });
+const NEEDS = requireBoth(readmeTools, namespaces);
+const GIT_URL = `git+file://${ROOT}`;
 
+async function pasteWith(lab: Lab, installed: string): Promise<void> {
   const folder = join(lab.dir, "empty");
   mkdirSync(folder);
-  const installed = join(prefix, scope === "global" ? "bin" : "node_modules/.bin", "quorate");
   await pasteReadme(lab, { folder, installed, place: await openNamespace(lab, { nameserver: "127.0.0.1" }) });
+}
+
+test("the README works in a project that has installed a Git URL", async (context) => {
+  const [lab] = openLab(context, NEEDS);
+  await lab.ok("npm", ["install", "--prefix", lab.dir, GIT_URL], OPTIONS);
+  await pasteWith(lab, join(lab.dir, "node_modules/.bin/quorate"));
+});
+
+test("the README works with a packed file, and a global installation from Git leaves that one intact", async (context) => {
+  const [lab] = openLab(context, NEEDS);
+  const install = ["install", "--global", "--prefix", lab.dir];
+  await lab.ok("npm", ["pack", GIT_URL, "--pack-destination", lab.dir], OPTIONS);
+  await lab.ok("npm", [...install, ...globSync(join(lab.dir, "*.tgz"))], OPTIONS);
+  expect(await lab.run("npm", [...install, GIT_URL], OPTIONS)).toMatchObject({
+    code: 1,
+    output: expect.stringContaining("run `npm pack GIT_URL`"),
+  });
+  await pasteWith(lab, join(lab.dir, "bin/quorate"));
 });
