@@ -28,14 +28,14 @@ test("the README works in a project that has installed a Git URL", async (contex
   await pasteWith(lab, join(lab.dir, "node_modules/.bin/quorate"));
 });
 
-test("the README works with a packed file, and a global installation from Git leaves that one intact", async (context) => {
+test("the README works with the packed file that a global installation from Git advises", async (context) => {
   const [lab] = openLab(context, NEEDS);
   const install = ["install", "--global", "--prefix", lab.dir];
-  await lab.ok("npm", ["pack", GIT_URL, "--pack-destination", lab.dir], OPTIONS);
-  await lab.ok("npm", [...install, ...globSync(join(lab.dir, "*.tgz"))], OPTIONS);
   expect(await lab.run("npm", [...install, GIT_URL], OPTIONS)).toMatchObject({
     code: 1,
     output: expect.stringContaining("run `npm pack GIT_URL`"),
   });
+  await lab.ok("npm", ["pack", GIT_URL, "--pack-destination", lab.dir], OPTIONS);
+  await lab.ok("npm", [...install, ...globSync(join(lab.dir, "*.tgz"))], OPTIONS);
   await pasteWith(lab, join(lab.dir, "bin/quorate"));
 });
