@@ -5,12 +5,11 @@ import type { GrpcCallOptions, GrpcClient } from "#etcd-api/client/grpc-client.t
 import { toNumber } from "#etcd-api/proto/codec.ts";
 import { Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
-import { getErrorMessage } from "#lib/errors.ts";
 import { joinChunks, replaceFile } from "#lib/files/write-file.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
 import { command } from "../command.ts";
-import { CtlError, ExitCode, failWith, getSingleArgument } from "../exit.ts";
+import { CtlError, ExitCode, failWith, formatCtlError, getSingleArgument } from "../exit.ts";
 import { write } from "../output.ts";
 import { printsAs36 } from "../printers/output-style.ts";
 import { startProgress } from "../progress.ts";
@@ -40,7 +39,7 @@ export const snapshotSave = command({
     const toError = (error: unknown): Error =>
       new CtlError(
         ExitCode.interrupted,
-        `could not ${(error as NodeJS.ErrnoException).syscall ?? "write"} ${temporary} (${getErrorMessage(error)})`,
+        `could not ${(error as NodeJS.ErrnoException).syscall ?? "write"} ${temporary} (${formatCtlError(error)})`,
       );
     await replaceFile(path, download, { mode: PRIVATE, temporary, toError });
     write(`Snapshot saved at ${path}\n`);
