@@ -57,6 +57,7 @@ test("on a terminal, a service, a member and a proxy each log only a few lines",
   const second = await node("b", "--log-format console");
   await second.program.waitForOutput(/\tinfo\tnode\/start\tready to serve client requests\r/);
   await first.program.waitForOutput(/ready to serve client requests/);
+  await service.program.waitForOutput(/cluster observed .*state=healthy/);
   const proxy = await node("c");
   await proxy.program.waitForOutput(/ready to proxy/);
 
@@ -87,7 +88,9 @@ test("on a terminal, a service, a member and a proxy each log only a few lines",
   ]);
   expect(readFileSync(join(lab.dir, "a.log"), "utf8")).toContain('"msg":"ready to serve client requests"}');
   await second.interrupt();
-  expect((await service.interrupt()).join("\n")).toMatch(
+  // How often the service sees a change depends on when it looks.
+  const lines = (await service.interrupt()).filter((line) => !line.startsWith("cluster observed"));
+  expect(lines.join("\n")).toMatch(
     /^quorate \S+ is ready.*\n\n {2}HTTP .*\n {2}DNS .*, zone discovery.internal\n {2}Data .*\n {2}Console .*\/admin\/sign-in\?code=\w{48}\n {2}Docs [^]*\ntoken created .*\nmember a registered \(1 of 2\) .*\nmember b registered \(2 of 2\) .*\ntoken complete .*\nproxy c registered \(2 members, 1 proxy\) .*\nstopping.*\nstopped$/,
   );
 });
