@@ -16,7 +16,7 @@ const OPTIONS = {
 const NEEDS = requireBoth(readmeTools, namespaces);
 const GIT_URL = `git+file://${ROOT}`;
 
-async function pasteWith(lab: Lab, installed: string): Promise<void> {
+async function expectReadmeToWork(lab: Lab, installed: string): Promise<void> {
   const folder = join(lab.dir, "empty");
   mkdirSync(folder);
   await pasteReadme(lab, { folder, installed, place: await openNamespace(lab, { nameserver: "127.0.0.1" }) });
@@ -25,7 +25,7 @@ async function pasteWith(lab: Lab, installed: string): Promise<void> {
 test("the README works in a project that has installed a Git URL", async (context) => {
   const [lab] = openLab(context, NEEDS);
   await lab.ok("npm", ["install", "--prefix", lab.dir, GIT_URL], OPTIONS);
-  await pasteWith(lab, join(lab.dir, "node_modules/.bin/quorate"));
+  await expectReadmeToWork(lab, join(lab.dir, "node_modules/.bin/quorate"));
 });
 
 test("the README works with the packed file that a global installation from Git advises", async (context) => {
@@ -37,5 +37,5 @@ test("the README works with the packed file that a global installation from Git 
   });
   await lab.ok("npm", ["pack", GIT_URL, "--pack-destination", lab.dir], OPTIONS);
   await lab.ok("npm", [...install, ...globSync(join(lab.dir, "*.tgz"))], OPTIONS);
-  await pasteWith(lab, join(lab.dir, "bin/quorate"));
+  await expectReadmeToWork(lab, join(lab.dir, "bin/quorate"));
 });

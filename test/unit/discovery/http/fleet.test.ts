@@ -368,7 +368,7 @@ test("the search for Prometheus' targets ends when the client has gone", async (
   const client = new AbortController();
   const findLive = vi
     .spyOn(services.discovery.tokens, "findLive")
-    .mockImplementation(async () => void client.abort());
+    .mockImplementation(() => Promise.resolve(void client.abort()));
   const headers = { authorization: `Bearer ${ADMIN_KEY}` };
   await app.request("/admin/targets", { headers, signal: client.signal });
   expect(findLive).toHaveBeenCalledOnce();
