@@ -6,6 +6,7 @@ import { closeSync, existsSync, globSync, openSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type Database from "better-sqlite3";
 import { ADMIN_KEY_FILE } from "#discovery/config/public-defaults.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
 import { writePrivateFile } from "#net/pki/key-files.ts";
 import { readForeignPkiFile } from "#net/pki/reloading.ts";
 import { checkOnlyTables, checkRegistryFormat } from "./migrations.ts";
@@ -68,7 +69,7 @@ export function unpackServiceFiles(registry: string): string[] {
   // A backup that the service is going to reject must stay complete.
   useDatabase(registry, (db) => checkRegistryFormat(db, registry));
   const changes = restoreServiceFiles(files, dirname(registry));
-  useDatabase(registry, (db) => db.exec("PRAGMA secure_delete = ON; DROP TABLE service_files"));
+  changeDatabase(registry, (db) => db.exec("PRAGMA secure_delete = ON; DROP TABLE service_files"));
   return changes;
 }
 
@@ -96,7 +97,7 @@ export function restoreServiceFiles(files: readonly ServiceFile[], dataDir: stri
 
 /** Keeps a copy that is up to date from being taken for a backup. Call it after `unpackServiceFiles`. */
 export function markAsCurrent(registry: string): void {
-  useDatabase(registry, (db) => db.pragma("journal_mode = WAL"));
+  changeDatabase(registry, (db) => db.pragma("journal_mode = WAL"));
 }
 
 /** Whether the file is a backup that no service has opened yet. */
@@ -114,6 +115,12 @@ export function isBackup(file: string): boolean {
     if (descriptor !== undefined) closeSync(descriptor);
   }
   return header[WRITE_VERSION_AT] === 1;
+}
+
+/** SQLite does not sync the folder after it has deleted its journal, so a power cut could bring that back. */
+function changeDatabase(file: string, change: (db: Database.Database) => unknown): void {
+  useDatabase(file, change);
+  withRegistryErrors(file, () => syncPath(dirname(file)));
 }
 
 function useDatabase<T>(file: string, work: (db: Database.Database) => T): T {
