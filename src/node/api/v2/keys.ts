@@ -151,8 +151,9 @@ export class KeysHandler {
     if (request.method !== "GET") {
       const startedAt = performance.now();
       this.#metrics.countReceived(label);
-      // The store keeps the value, which as a substring would keep the whole form. `copyStrings` is slow for megabytes.
-      const val = structuredClone(request.val);
+      // The store keeps the value, which as a substring would keep the whole form. `copyStrings` is slow for megabytes,
+      // and `structuredClone` only copies a string that is inside an object.
+      const { val } = structuredClone({ val: request.val });
       this.#node
         .propose({ ...request, val })
         .then(
