@@ -42,7 +42,7 @@ const KINDS = ["down", "not serving", "follower", "spare", "leader"] as const;
 
 export function classifyMachine(machine: MachineStatus, view: ClusterStatus): (typeof KINDS)[number] {
   if (machine.failure === undefined && findMembership(machine, view) === undefined) return "spare";
-  if (!needsTurn(machine)) return "down";
+  if (isDown(machine)) return "down";
   if (!toMemberEvidence(machine).serves) return "not serving";
   return machine.member?.role === "leader" ? "leader" : "follower";
 }
@@ -52,9 +52,17 @@ export function rankMachine(machine: MachineStatus, view: ClusterStatus): number
   return KINDS.indexOf(classifyMachine(machine, view));
 }
 
-/** Whether stopping the machine could cost the cluster anything. A member that keeps failing only runs for moments. */
+/** A member that keeps failing runs for moments. It counts as down even then, so that the plan does not depend on timing. */
+function isDown(machine: MachineStatus): boolean {
+  return machine.member === undefined || toMemberEvidence(machine).hasFailed;
+}
+
+/**
+ * Whether stopping the machine could cost the cluster anything. After a failure, a member votes as soon as its peer port
+ * answers, which can be long before it serves. If it fails again, it no longer has to wait.
+ */
 export function needsTurn(machine: MachineStatus): boolean {
-  return machine.member !== undefined && !toMemberEvidence(machine).hasFailed;
+  return !isDown(machine) || machine.member?.cluster !== undefined;
 }
 
 /** Whether `--name` means this machine. */

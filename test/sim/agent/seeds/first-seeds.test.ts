@@ -25,3 +25,7 @@ test.each([
 ])("a rollback that undoes %s, but no write before it, counts as a rollback", async (_, seed) => {
   expect((await runAgentSeed(seed)).failure).toBeUndefined();
 });
+
+test("a member that runs again after a crash waits for its turn to restart", async () => {
+  expect((await runAgentSeed(520552285)).failure).toBeUndefined();
+});

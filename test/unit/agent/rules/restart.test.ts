@@ -7,6 +7,7 @@ import {
   findAbsence,
   findAgain,
   findRestartFailure,
+  needsTurn,
   planRestart,
 } from "#agent/rules/restart.ts";
 import { makeAttempt, makeMachine, makeMembers, makeSurvey, makeSurvivor } from "./builders.ts";
@@ -86,6 +87,15 @@ test("a cluster with a vacancy is told to wait, unless an alarm keeps new machin
 test("a member that has failed needs no --force, whatever the state of the others", () => {
   expect(plan(makeCluster(FAILED))).toBe("m1");
   expect(plan(makeCluster({}, {}, {}, FAILED, "silent"), "a4")).toBe("m4");
+});
+
+test("a member that has failed only needs a turn while it runs far enough to vote", () => {
+  const starting = { failure: FAILED.failure, role: "starting", serves: false, isAdvancing: true } as const;
+  const machines = makeCluster(FAILED, { ...starting, cluster: undefined }, starting);
+  expect(machines.map(needsTurn)).toEqual([false, false, true]);
+  expect(plan(machines)).toBe("m1,m2,m3");
+  expect(findObstacle(makeCluster({}, "silent", starting))).toContain("the vote of m3");
+  expect(findObstacle(makeCluster({}, {}, starting))).toBe("");
 });
 
 test("an unknown name and a recovery are rejected, even with --force", () => {
