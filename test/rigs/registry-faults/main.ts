@@ -16,7 +16,7 @@ import type { RunOptions } from "./launch.ts";
 import { Load } from "./load.ts";
 import { readFinal } from "./read-final.ts";
 import { openSite, type Site, waitUntilHealthy } from "./site.ts";
-import { measureStoreOutages } from "./store-outages.ts";
+import { findStoreOutages, measureStorePauses } from "./store-outages.ts";
 
 /** A long fault outlasts etcd's 5 s timeout, so a member survives it only if its request moves elsewhere. */
 const ROUNDS = {
@@ -55,14 +55,17 @@ async function record(site: Site, load: Load, options: RunOptions): Promise<Hist
     found.type === "found" ? found.value : [],
   );
   const probing = new AbortController();
-  const measured = measureStoreOutages(
+  const measured = measureStorePauses(
     site.stores.map(({ url }) => url),
     probing.signal,
   );
   const planned = disturb(site, load, options);
   await Promise.race([load.run(etcds, planned), planned.then(() => pause(WAIT_TIMEOUT_MS))]);
   probing.abort();
-  const outages = [...(await measured), ...(await planned)];
+  const pauses = await measured;
+  for (const { from, to } of pauses)
+    console.log(`the store paused from ${formatSeconds(from)} to ${formatSeconds(to)}`);
+  const outages = [...findStoreOutages(pauses), ...(await planned)];
   for (const token of load.tokens)
     token.finals.push(...(await Promise.all(site.fronts.map((front) => readFinal(front, token)))));
   return { tokens: load.tokens, failedCreations: load.failedCreations, outages };

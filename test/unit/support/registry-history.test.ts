@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { CHECKS, checkHistory, OUTAGE_GRACE_MS } from "#test/rigs/registry-faults/check.ts";
 import type { Entry, MemberHistory, TokenHistory } from "#test/rigs/registry-faults/history.ts";
+import { findStoreOutages } from "#test/rigs/registry-faults/store-outages.ts";
 
 const A = { url: "a", index: 2 };
 const B = { url: "b", index: 3 };
@@ -92,4 +93,36 @@ test.for<[string, ...Changes[]]>([
   ["a request that began during an outage and failed", fails(OUTAGE.to + OUTAGE_GRACE_MS)],
 ])("a correct history passes: %s", ([, ...tokens]) => {
   expect(listViolatedChecks(tokens)).toEqual([]);
+});
+
+test.for<[string, [number, number][], [number, number][]]>([
+  ["an election", [[0, 2200]], []],
+  [
+    "two elections that no request meets both of",
+    [
+      [0, 2200],
+      [5000, 7200],
+    ],
+    [],
+  ],
+  [
+    "an election and a short pause",
+    [
+      [0, 2000],
+      [2500, 3300],
+    ],
+    [],
+  ],
+  ["a long pause", [[0, 3000]], [[0, 3000]]],
+  [
+    "two pauses with a moment between them",
+    [
+      [0, 2400],
+      [2500, 4900],
+    ],
+    [[0, 4900]],
+  ],
+])("only pauses that take most of a request's time are an outage: %s", ([, pauses, outages]) => {
+  const found = findStoreOutages(pauses.map(([from, to]) => ({ from, to })));
+  expect(found.map(({ from, to }) => [from, to])).toEqual(outages);
 });
