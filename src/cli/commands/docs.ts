@@ -17,7 +17,8 @@ const HELP = `quorate docs: print a page of the documentation
 Usage: quorate docs [PAGE [SECTION]]
 
 Without PAGE, the command prints the index. To print only one section, give its heading as SECTION,
-in lower case and with dashes for spaces.
+in lower case and with dashes for spaces. For a PAGE that does not exist, such as "own certificate",
+the command names the sections that a search finds.
 
 To read the same pages in a browser, open \`/docs/\` on a discovery service, or \`/ui/docs/\` on a node.
 `;
@@ -48,7 +49,7 @@ export async function renderDocsPage(page: string, section?: string): Promise<st
     const near = [...getDocuments().keys()].filter((name) => name.endsWith(`/${page}`)).join(" or ");
     const hint = near === "" ? suggestName("", page, getDocuments().keys()) : `did you mean ${near}?`;
     throw new UsageError(`there is no page ${JSON.stringify(page)}`, {
-      advice: hint ?? (await suggestSections(page)),
+      advice: hint ?? (await suggestSections(`${page} ${section ?? ""}`)),
     });
   }
   const { tokens, parts } = await parseOutline(source.toString());
@@ -70,12 +71,12 @@ export async function renderDocsPage(page: string, section?: string): Promise<st
     .trim()}\n`;
 }
 
-/** Returns advice with the commands that print the best matches for the name of an unknown page. */
-async function suggestSections(name: string): Promise<string> {
+/** Returns advice with the commands that print the best matches for some words. */
+async function suggestSections(words: string): Promise<string> {
   const index = await SearchIndex.build(getDocuments());
   // The command cannot print a single row of a table, so such a match leads to its page.
   const commands = index
-    .find(toSearchQuery(name))
+    .find(toSearchQuery(words))
     .map(({ page, id, depth = 1 }) => formatDocsCommand(page, depth === 1 ? "" : id));
   const best = [...new Set(commands)].slice(0, SUGGESTIONS_MAX);
   const listAll = "`quorate docs` lists the pages";

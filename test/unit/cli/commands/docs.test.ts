@@ -33,6 +33,7 @@ test.each([
     undefined,
     "a search for it finds `quorate docs cluster/lost-quorum split-brain-two-clusters`",
   ],
+  ["own", "certificate", "a search for it finds `quorate docs reference/https use-your-own-certificate`"],
   ["xyzzyxyzzy", undefined, /^there is no page "xyzzyxyzzy"; `quorate docs` lists the pages$/],
   ["bootstrap/members", "add", ", add-a-member"],
 ])("the unknown page or section %s %s is rejected with a hint", async (page, section, hint) => {
