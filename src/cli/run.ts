@@ -54,7 +54,7 @@ export const CLI_COMMANDS: CommandLoaders = {
   },
   resize: {
     group: "Run a cluster",
-    summary: "grow or shrink a running cluster",
+    summary: "grow or shrink a managed cluster",
     load: async () => (await loadAgent("resize")).resize,
   },
   adopt: {

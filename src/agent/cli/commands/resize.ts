@@ -11,7 +11,7 @@ import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { createDeadline, defineRemovalFlags } from "../support/removal-flags.ts";
 
-const HELP = `quorate resize: grow or shrink a running cluster
+const HELP = `quorate resize: grow or shrink a managed cluster
 
 Usage: quorate resize SIZE [FLAGS]
 

@@ -29,6 +29,7 @@ test.for([
   ["kuberntes", /kubernetes/],
   ["how do I add a member?", /^bootstrap\/members#add-a-member$/],
   ["grow cluster from 3 to 5", /^bootstrap\/members#/],
+  ["grow a cluster from 3 to 5", /^bootstrap\/members#/],
   ["use my own certificate", /^reference\/https#.*own-certificate$/],
   ["IPv6", /^host\/lan#.*ipv6/],
   ["token ttl", /^reference\/tokens#how-long/],
