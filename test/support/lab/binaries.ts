@@ -1,7 +1,9 @@
 /** Finds the real programs on this machine, or says why they are missing. */
+
 import { spawnSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
+import { ETCD_RELEASES } from "#etcd-api/proto/etcd-version.ts";
 
 export interface EtcdBinaries {
   /** Such as `3.4.23`. */
@@ -139,6 +141,12 @@ export function pinQuorateTo(minor: string): Found<EtcdBinaries> {
   if (quorateNode.type === "missing") return quorateNode;
   const command = ["node", `--cluster-version=${minor}`];
   return { type: "found", value: { ...quorateNode.value, version: `${minor}.quorate`, command } };
+}
+
+/** Replaces a real etcd's version in its output with the one that a node presents, so that any patch release compares. */
+export function withPresentedVersion(output: string, { version }: EtcdBinaries): string {
+  const presented = Object.entries(ETCD_RELEASES).find(([minor]) => version.startsWith(`${minor}.`));
+  return output.replaceAll(version, presented?.[1] ?? version);
 }
 
 /** Combines two requirements. */

@@ -3,14 +3,20 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { startHostedCtl } from "#test/e2e/cli/ctl/host.ts";
-import { keepCommonOutput } from "#test/e2e/node/v3/etcdctl/compare.ts";
+import { keepCommonOutput, withRepeatedTerm } from "#test/e2e/node/v3/etcdctl/compare.ts";
 import {
   type CommandOutput,
   readScripts,
   runScript,
   type Script,
 } from "#test/e2e/node/v3/etcdctl/session.ts";
-import { type EtcdBinaries, etcd36, etcd37, pinQuorateTo } from "#test/support/lab/binaries.ts";
+import {
+  type EtcdBinaries,
+  etcd36,
+  etcd37,
+  pinQuorateTo,
+  withPresentedVersion,
+} from "#test/support/lab/binaries.ts";
 import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
@@ -52,7 +58,7 @@ async function queryGateway(
     peerUrl,
     clientUrl,
   });
-  const answers = await replay(readRecording(`gateway-${minor}`), place);
+  const answers = withPresentedVersion(await replay(readRecording(`gateway-${minor}`), place), kind);
   const text = await (await fetch(`${clientUrl}/metrics`)).text();
   // The order of labels has no meaning. Go's client writes `le` last, and Node's writes it first.
   const metrics = text.replaceAll(/\{(le="[^"]+"),(.+)\}/g, "{$2,$1}");
@@ -91,7 +97,8 @@ describe.for([
   test("etcdctl's output against etcd matches the recording", async (context) => {
     const [lab, real] = openLab(context, etcd);
     const typed = await runScript(lab, "real", real, real.etcdctl, { ...script, variables: {} });
-    expect(formatTranscript(typed)).toBe(readRecording(`etcdctl-${minor}`, formatTranscript(typed)));
+    const transcript = withPresentedVersion(formatTranscript(typed.map(withRepeatedTerm)), real);
+    expect(transcript).toBe(readRecording(`etcdctl-${minor}`, transcript));
   });
 
   test("quorate ctl's output against a node matches the recording", async (context) => {

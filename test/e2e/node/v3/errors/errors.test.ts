@@ -9,6 +9,7 @@ import {
   pinQuorateTo,
   quorateNode,
   requireBoth,
+  withPresentedVersion,
 } from "#test/support/lab/binaries.ts";
 import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
@@ -66,7 +67,7 @@ test.for([
       play(lab, etcd, parts, isNew),
       play(lab, quorate, parts, isNew),
     ]);
-    expect(ours.lines).toEqual(theirs.lines);
+    expect(ours.lines).toEqual(theirs.lines.map((line) => withPresentedVersion(line, etcd)));
     const rejections = new Set(ours.lines.flatMap((exchange) => exchange.match(/^ {2}\d+ .*/gm) ?? []));
     // This guards against one mistake in the test causing all the errors.
     expect(rejections.size).toBeGreaterThan(50);

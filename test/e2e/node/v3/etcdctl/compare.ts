@@ -93,3 +93,11 @@ export function keepCommonOutput({ command, printed }: CommandOutput): CommandOu
   const text = ALONE.reduce((rest, alone) => rest.replaceAll(alone, ""), once);
   return { command, printed: text.replaceAll("quorate ctl", "etcdctl").trimEnd() };
 }
+
+/** `endpoint status -w fields` repeats the term here in the releases that quorate presents. Later patch releases do not. */
+const MISSING_TERM = /(?<=^"RaftIndex" : …\n)(?="RaftAppliedIndex")/gm;
+
+/** Returns the output of etcdctl 3.6 or 3.7 as the patch release that quorate presents would print it. */
+export function withRepeatedTerm({ command, printed }: CommandOutput): CommandOutput {
+  return { command, printed: printed.replaceAll(MISSING_TERM, '"RaftTerm" : …\n') };
+}

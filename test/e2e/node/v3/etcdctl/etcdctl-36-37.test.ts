@@ -2,10 +2,23 @@
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { startHostedCtl } from "#test/e2e/cli/ctl/host.ts";
-import { type EtcdBinaries, etcd36, etcd37, pinQuorateTo, requireBoth } from "#test/support/lab/binaries.ts";
+import {
+  type EtcdBinaries,
+  etcd36,
+  etcd37,
+  pinQuorateTo,
+  requireBoth,
+  withPresentedVersion,
+} from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
-import { getReferenceTranscript, keepCommonOutput, pairTranscripts, selectScripts } from "./compare.ts";
+import {
+  getReferenceTranscript,
+  keepCommonOutput,
+  pairTranscripts,
+  selectScripts,
+  withRepeatedTerm,
+} from "./compare.ts";
 import { CTL_36 } from "./known.ts";
 import { type CommandOutput, readScripts, runScript, type Script, scripts } from "./session.ts";
 
@@ -50,7 +63,7 @@ describe.for([
         runScript(lab, "ours", node, etcd.etcdctl, withTools(script, etcd)),
       ]);
       const { expected, actual } = pairTranscripts(script, theirs, own, []);
-      expect(actual).toBe(expected);
+      expect(actual).toBe(withPresentedVersion(expected, etcd));
     });
   });
 
@@ -65,7 +78,7 @@ describe.for([
       ]);
       const { expected, actual } = pairTranscripts(
         script,
-        theirs.map(toComparable),
+        theirs.map(withRepeatedTerm).map(toComparable),
         own.map(toComparable),
         CTL_36,
       );
