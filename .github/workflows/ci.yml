@@ -44,5 +44,6 @@ jobs:
       - uses: actions/setup-node@v5
         with: { node-version: "${{ matrix.node }}", cache: npm }
       - run: npm test
+      - run: npm test -- --project=isolated
       # These folders have the slow tests that depend most on the version of Node.
       - run: npm test -- --project=slow test/unit/{lib,net,etcd-api,discovery-api,cli/commands/serve,node/member}
