@@ -105,7 +105,8 @@ export default defineConfig({
       project("conventions", [CONVENTIONS], quick),
       project("slow", [SLOW], { ...programs, isolate: true, experimental: { viteModuleRunner: false } }),
       project("sim", ["test/sim/**/*.test.ts"], { ...programs, exclude: [SLOW] }),
-      project("e2e", ["test/e2e/**/*.test.ts"], { ...programs, exclude: [SLOW] }),
+      // With an `exclude` of its own, this project would ignore the `--exclude` lines of .ci/tests.
+      project("e2e", ["test/e2e/**/*.test.ts", `!${SLOW}`], programs),
       project("etcd-store", BOTH_STORES, {
         ...programs,
         // These open no store, and count the timers of their whole process.
