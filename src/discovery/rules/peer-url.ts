@@ -7,6 +7,7 @@ import ipaddr from "ipaddr.js";
 import { IPV4_REGEX } from "valibot";
 import { joinHostPort } from "#lib/host-port.ts";
 import { isLoopbackHost } from "#lib/local-host.ts";
+import { parseIpv6 } from "#lib/parse-ipv6.ts";
 import type { Scheme } from "./cluster.ts";
 import { normalizeHostName } from "./dns/domain-name.ts";
 import { rejectRequest } from "./rejection.ts";
@@ -138,9 +139,9 @@ function readPlainHost(text: string): Host | undefined {
 function readIpv6(text: string): Host | undefined {
   // A zone is written "%25eth0" inside a URL (RFC 6874).
   const [address = "", zone, ...rest] = text.split("%25");
-  if (rest.length > 0 || !ipaddr.IPv6.isValid(address) || address.includes("%")) return undefined;
+  const parsed = parseIpv6(address);
+  if (rest.length > 0 || parsed === undefined || address.includes("%")) return undefined;
   if (zone !== undefined && !/^[A-Za-z0-9_.-]+$/.test(zone)) return undefined;
-  const parsed = ipaddr.process(address);
   return { host: parsed.toString() + (zone === undefined ? "" : `%${zone}`), range: parsed.range() };
 }
 

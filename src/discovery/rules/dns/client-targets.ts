@@ -91,7 +91,9 @@ function listReportedEndpoints(
 ): readonly Endpoint[] | undefined {
   if (clientUrls.length === 0) return undefined;
   const urls = parseKnownUrls(clientUrls);
-  const reachable = parseEndpoints(urls.filter((url) => !isLocalOnly(url)).map(({ text }) => text));
+  const remote = urls.filter((url) => !isLocalOnly(url)).map(({ text }) => text);
+  // The member's own list is the key of a cache.
+  const reachable = parseEndpoints(remote.length === urls.length ? clientUrls : remote);
   if (reachable.length > 0) return reachable;
   const [local] = urls;
   return local && peers.map((peer) => ({ ...peer, scheme: local.scheme, port: local.port }));

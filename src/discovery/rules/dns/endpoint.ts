@@ -1,7 +1,7 @@
 /** A member's URL as DNS can express it. Pure. */
-import ipaddr from "ipaddr.js";
 import { IPV4_REGEX } from "valibot";
 import { joinHostPort } from "#lib/host-port.ts";
+import { parseIpv6 } from "#lib/parse-ipv6.ts";
 import type { Scheme } from "../cluster.ts";
 import { HOST_LABELS_MAX } from "./domain-name.ts";
 
@@ -31,8 +31,8 @@ function parseEndpoint(url: string): Endpoint | undefined {
   const scheme = schemeText.toLowerCase() === "https" ? "https" : "http";
   if (v6 !== undefined) {
     // An address with a zone (`fe80::1%eth0`) means nothing on another machine.
-    if (v6.includes("%") || !ipaddr.IPv6.isValid(v6)) return undefined;
-    return { scheme, port, host: ipaddr.process(v6).toString(), isAddress: true };
+    const address = v6.includes("%") ? undefined : parseIpv6(v6);
+    return address && { scheme, port, host: address.toString(), isAddress: true };
   }
   if (IPV4_REGEX.test(host)) return { scheme, port, host, isAddress: true };
   const name = host.replace(/\.$/, "");
