@@ -29,6 +29,11 @@ const CPU_RATIO_MAX = 5;
  * Cheap requests are left out, because a single garbage collection would decide their ratio.
  */
 const TOLERATED = { chargedPart: 1 / 2, cpuMs: 5, wakingCpuMs: 20, deletingCpuMs: 60, cheapMs: 1 };
+/**
+ * A request only fails if it costs too much this often in a row. Code that only a large token reaches is compiled during
+ * the first few measurements, and a virtual machine's neighbours can add half to any of them.
+ */
+const MEASUREMENTS_MAX = 5;
 /** Beyond an ordinary token's growth. The caches of tokens and of DNS answers may still be filling, and hold 28 MiB. */
 export const HEAP_BYTES_MAX = 48 * MIB;
 /** A network's quota is 6 MiB in SQLite and 19 MiB in etcd. Each store writes a change about three times. */
@@ -261,8 +266,7 @@ async function compareCosts(
     (cost.cpuMs > (cpuMsMax ?? 0) || cost.chargedMs < cost.cpuMs * TOLERATED.chargedPart) &&
     cpuMsMax !== undefined;
   let large = await measureLarge();
-  // The first measurement includes the compilation of code that only a large token reaches.
-  if (isFault(large)) large = await measureLarge();
+  for (let count = 1; count < MEASUREMENTS_MAX && isFault(large); count++) large = await measureLarge();
   const ratio = large.cpuMs / ordinary.cpuMs;
   const figure = `${large.cpuMs.toFixed(1)} ms, ${ratio.toFixed(0)} times the ordinary; charged ${large.chargedMs.toFixed(1)} ms`;
   if (isExpensive(large)) report({ combination, figure, isFault: isFault(large) });
