@@ -30,8 +30,11 @@ export interface Cost {
 
 const ZONE = "d.discovery.test";
 const MIB = 1024 * 1024;
-/** A measurement of CPU time ends after this long, even if some requests are unanswered. */
-const COST_MS_MAX = 400;
+/**
+ * A measurement of CPU time goes on for up to this many steps, as long as answers keep coming. If it ended earlier, the few
+ * answered requests would be charged for the work on all the others.
+ */
+const COST_STEPS = { max: 5, ms: 400 };
 /** A request that waits for an event is never answered. */
 const ANSWERS_MS_MAX = 3000;
 /** The heap or the writes have levelled off once they grow by less than `bytes` in one step. */
@@ -146,7 +149,10 @@ export class Site {
     const chargedBefore = await this.#readChargedMs();
     const cpuBefore = await this.#service.call("readCpuMs");
     const [count, cpuMs, chargedMs] = await this.#run(flood, intensity, async (answered) => {
-      await waitForAnswers(answered, intensity.requests, COST_MS_MAX);
+      for (let step = 0, before = 0; step < COST_STEPS.max; step++, before = answered()) {
+        await waitForAnswers(answered, intensity.requests, COST_STEPS.ms);
+        if (answered() === before) break;
+      }
       const [seen, cpuAfter] = [answered(), await this.#service.call("readCpuMs")];
       return [Math.max(1, seen), cpuAfter - cpuBefore, (await this.#readChargedMs()) - chargedBefore];
     });
