@@ -20,6 +20,12 @@ const CHANGE = { event: "change", data: "", retry: 2000 };
 const ALIVE = { event: "alive", data: "" };
 const ALIVE_MS = 3000;
 
+/**
+ * After a change, a topic's further changes are held back this long and reported as one. Otherwise each small request of a
+ * series would buy an event for every open page, and then that page's own request.
+ */
+const PAUSE_MS = 250;
+
 interface OpenPage {
   notify(): void;
   end(): void;
@@ -28,6 +34,8 @@ interface OpenPage {
 export class EventStreams {
   readonly #options: EventStreamOptions;
   readonly #topics = new Map<string, Set<OpenPage>>();
+  /** The topics that are in their pause, and whether each has changed since it began. */
+  readonly #paused = new Map<string, { hasChanged: boolean }>();
 
   constructor(options: EventStreamOptions) {
     this.#options = options;
@@ -71,9 +79,26 @@ export class EventStreams {
     return response;
   }
 
-  /** Updates the open pages of a topic, if there are any. */
+  /** Updates the open pages of a topic, if there are any: at once, or at the end of the topic's pause. */
   notifyChange(topic: string): void {
-    for (const page of this.#topics.get(topic) ?? []) page.notify();
+    const pages = this.#topics.get(topic);
+    if (pages === undefined) return;
+    const pause = this.#paused.get(topic);
+    if (pause !== undefined) {
+      pause.hasChanged = true;
+      return;
+    }
+    for (const page of pages) page.notify();
+    this.#pause(topic);
+  }
+
+  #pause(topic: string): void {
+    const pause = { hasChanged: false };
+    this.#paused.set(topic, pause);
+    setTimeout(() => {
+      this.#paused.delete(topic);
+      if (pause.hasChanged) this.notifyChange(topic);
+    }, PAUSE_MS).unref();
   }
 
   #subscribe(topic: string, page: OpenPage): () => void {

@@ -39,6 +39,44 @@ test("an event stream reports a change at once, and then one for each burst on i
   expect(await Promise.all(texts)).toEqual([CHANGE.repeat(2), CHANGE.repeat(2), CHANGE]);
 });
 
+test("changes in quick succession wake the pages four times a second, and the last one is not lost", async () => {
+  stopClock("setTimeout");
+  const { streams, endAll, open } = serveStreams();
+  const events: string[] = [];
+  const sink = new WritableStream<string>({ write: (text) => void events.push(text) });
+  const reading = (await open("a")).body?.pipeThrough(new TextDecoderStream()).pipeTo(sink);
+  const countAfter = async (ms: number): Promise<number> => {
+    vi.advanceTimersByTime(ms);
+    await setImmediate();
+    return events.splice(0).length;
+  };
+  expect(await countAfter(0)).toBe(1);
+
+  let count = 0;
+  for (let ms = 0; ms < 900; ms += 10) {
+    streams.notifyChange("a");
+    count += await countAfter(10);
+  }
+  expect(count).toBe(4);
+  expect(await countAfter(100)).toBe(1);
+  expect(await countAfter(1000)).toBe(0);
+
+  streams.notifyChange("a");
+  expect(await countAfter(0)).toBe(1);
+  endAll();
+  await reading;
+});
+
+test("one topic's changes do not delay another's", async () => {
+  stopClock("setTimeout");
+  const { streams, endAll, open } = serveStreams();
+  const texts = [await open("a"), await open("b")].map((response) => response.text());
+  for (const topic of ["a", "a", "b"]) streams.notifyChange(topic);
+  await setImmediate();
+  endAll();
+  expect(await Promise.all(texts)).toEqual([CHANGE.repeat(2), CHANGE.repeat(2)]);
+});
+
 test("an idle event stream makes its page update periodically, until the page leaves", async () => {
   const { ends, open } = serveStreams({ refreshMs: 1 });
   const reader = must((await open("a")).body?.getReader(), () => "the response has no body");
@@ -60,10 +98,12 @@ test("between two updates, an idle event stream shows at least every 3 s that th
 });
 
 test("events do not pile up for a page that does not read them", async () => {
+  stopClock("setTimeout");
   const { streams, endAll, open } = serveStreams();
   const response = await open("a");
   for (let n = 0; n < 20; n++) {
     streams.notifyChange("a");
+    vi.advanceTimersByTime(1000);
     await setImmediate();
   }
   endAll();
