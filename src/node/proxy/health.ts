@@ -12,6 +12,8 @@ import type { Endpoint, Endpoints } from "./endpoints.ts";
 
 /** When an election ends, the members recover one after another. This pause lets the last one catch up. */
 const RECHECK_MS = 1000;
+/** Enough to outlast an election. A cluster that fails for longer is only checked at each refresh. */
+const RECHECKS_MAX = 5;
 /** A full database fails the check at every member, which would hide the one that really cannot serve. */
 const REQUEST = { method: "GET", path: "/health?exclude=NOSPACE", responseBytesMax: 4096 } as const;
 
@@ -37,13 +39,28 @@ export class HealthChecks {
     if (this.#isRunning) return;
     this.#isRunning = true;
     try {
-      const suspects = await this.#findWorse();
-      if ([...suspects.keys()].every(({ illness }) => illness !== undefined)) return this.#leave(suspects);
-      await new Promise((resolve) => setTimeout(resolve, RECHECK_MS).unref());
-      const again = await this.#findWorse();
-      this.#leave(new Map([...again].filter(([endpoint]) => suspects.has(endpoint))));
+      await this.#checkUntilSettled();
     } finally {
       this.#isRunning = false;
+    }
+  }
+
+  /**
+   * A leader that hangs causes an election, during which no member does better than it. If we then waited for the next
+   * refresh, its clients would wait that much longer. So we also check again when all members have just begun to fail.
+   */
+  async #checkUntilSettled(): Promise<void> {
+    const hasHealthy = (): boolean => this.#options.endpoints.all.some(({ isHealthy }) => isHealthy);
+    const hadHealthy = hasHealthy();
+    let suspects: ReadonlyMap<Endpoint, string> = new Map();
+    for (let rechecks = 0; ; rechecks++) {
+      const worse = await this.#findWorse();
+      const confirmed = [...worse].filter(([each]) => each.illness !== undefined || suspects.has(each));
+      this.#leave(new Map(confirmed));
+      const isSettled = confirmed.length === worse.size && (hasHealthy() || !hadHealthy);
+      if (isSettled || rechecks === RECHECKS_MAX) return;
+      suspects = worse;
+      await new Promise((resolve) => setTimeout(resolve, RECHECK_MS).unref());
     }
   }
 

@@ -191,6 +191,33 @@ test("a proxy stays with its member through an election, even if that member is 
   expect([listConfirmed(), disconnected]).toEqual([[1, 2, 3], []]);
 });
 
+test.each([0, 1000, 2000, 3000, 4000, 4900])(
+  "a proxy leaves a leader that hangs %i ms after a check within 8 s of a long election",
+  async (afterMs) => {
+    run(7n, [1, 2, 3]);
+    const { disconnected } = await open();
+    await vi.advanceTimersByTimeAsync(afterMs);
+    hanging.add(toClientUrl(1));
+    for (const host of [2, 3]) unhealthy.add(toClientUrl(host));
+    await vi.advanceTimersByTimeAsync(5500);
+    expect(disconnected).toEqual([]);
+    unhealthy.clear();
+    await vi.advanceTimersByTimeAsync(8000);
+    expect([...new Set(disconnected)]).toEqual([toClientUrl(1)]);
+  },
+);
+
+test("a proxy returns to one check per refresh if no member recovers", async () => {
+  run(7n, [1, 2, 3]);
+  await open();
+  for (const host of [1, 2, 3]) unhealthy.add(toClientUrl(host));
+  await vi.advanceTimersByTimeAsync(20_000);
+  const ask = vi.spyOn(unhealthy, "has");
+  onTestFinished(() => ask.mockRestore());
+  await vi.advanceTimersByTimeAsync(50_000);
+  expect(ask).toHaveBeenCalledTimes(3 * 10);
+});
+
 test("a proxy does not leave its member for a healthy one that it cannot verify", async () => {
   run(7n, [1, 2, 3]);
   const { disconnected } = await open();
