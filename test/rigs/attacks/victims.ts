@@ -1,6 +1,4 @@
 /** Starts the service or cluster that is attacked, with its ordinary client. */
-import { createSocket } from "node:dgram";
-import { EventEmitter, once } from "node:events";
 import { symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -11,10 +9,10 @@ import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import type { Attack, Victim } from "./attack.ts";
+import { DnsProbe } from "./dns-probe.ts";
 import type { Flood } from "./floods/flood.ts";
 import { fillNode } from "./floods/node-floods.ts";
 import { ADMIN_KEY, fillService } from "./floods/service-floods.ts";
-import { buildSrvQuery } from "./requests.ts";
 import { createToken, fetchDomain, register } from "./service-attacks.ts";
 import { HOST, PROXY_ADDRESS, postV3, sendOk } from "./traffic.ts";
 
@@ -115,15 +113,10 @@ async function startService(lab: Lab, quorate: string, flags: readonly string[])
   const token = await createToken(port, 1);
   await register(port, token, "1");
   const domain = await fetchDomain(port, token);
-  const replies = new EventEmitter().setMaxListeners(0);
-  const socket = createSocket("udp4", (reply) => replies.emit(String(reply.readUInt16BE())));
-  lab.onClose(() => socket.close());
-  let id = 0;
-  const probe = (signal: AbortSignal): Promise<unknown> => {
-    id = (id + 1) % 65_536;
-    socket.send(buildSrvQuery(domain, id), dnsPort, HOST);
-    return Promise.all([once(replies, String(id), { signal }), sendOk({ port, path: `/${token}`, signal })]);
-  };
+  const dns = new DnsProbe(dnsPort);
+  lab.onClose(() => dns.close());
+  const probe = (signal: AbortSignal): Promise<unknown> =>
+    Promise.all([dns.ask(domain, signal), sendOk({ port, path: `/${token}`, signal })]);
   const victim = { ...NOTHING, port, tlsPort, redirectPort, dnsPort, installation: lab.dir };
   return { programs: [program], victim, probe, term: () => Promise.resolve(0) };
 }
