@@ -3,8 +3,8 @@
 # With --minimal, it leaves out the packages, which only test/release needs.
 set -eu
 # `npm version` rewrites these two lines.
-# Version 0.8.0.
-commit=1c358c4b3
+# Version 0.9.0.
+commit=c73be621b
 
 cd "$(dirname "$0")/.."
 target=.cache/previous-release

@@ -73,7 +73,7 @@ spec:
       initContainers:
         # A member looks up its peers only at its first start, so all records must exist by then.
         - name: all-are-here
-          image: &image registry.example.com/quorate:0.9.0
+          image: &image registry.example.com/quorate:0.10.0
           command: [node, -e]
           args:
             - |

@@ -7,7 +7,7 @@ ln -s /mnt/release/* /mnt/deploy .
 for address in 192.0.2.53 10.0.1.1{0,1,2}; do ip address add $address dev lo; done
 printf '127.0.0.1 localhost server\n192.0.2.53 discovery.example.com\n' > /etc/hosts
 
-install_deb() { dpkg --install /mnt/release/quorate_0.9.0_*.deb > /dev/null 2>&1; }
+install_deb() { dpkg --install /mnt/release/quorate_0.10.0_*.deb > /dev/null 2>&1; }
 
 # Starts the service as docs/host/lan.md does. It installs the package, unless a version is installed already.
 start_lan_service() {
@@ -39,8 +39,8 @@ start_store() { env $(ha_settings etcd) etcd >> store-$IP.log 2>&1 & echo $! > s
 # install_previous deb|archive: installs the previous release, and links its packages into the current folder.
 install_previous() {
   ln -s /mnt/previous/* .
-  [ $1 = archive ] || { dpkg --install quorate_0.8.0_*.deb > /dev/null 2>&1; return; }
-  mkdir -p /opt/quorate && tar -xzf quorate-0.8.0-linux-*.tar.gz -C /opt/quorate && /opt/quorate/0.8.0/deploy/activate > /dev/null 2>&1
+  [ $1 = archive ] || { dpkg --install quorate_0.9.0_*.deb > /dev/null 2>&1; return; }
+  mkdir -p /opt/quorate && tar -xzf quorate-0.9.0-linux-*.tar.gz -C /opt/quorate && /opt/quorate/0.9.0/deploy/activate > /dev/null 2>&1
 }
 
 # start_member N SETTING…: starts infraN without waiting. infra1 is the unit quorate-node. The other members run in
