@@ -13,7 +13,5 @@ export interface Stoppable {
 
 /** Lets `await using` call `stop`. */
 export function createStoppable(stop: () => Promise<void>): Stoppable {
-  // Node before 18.18 lacks the symbol, and compilers then use the registered one.
-  const { asyncDispose = Symbol.for("Symbol.asyncDispose") } = Symbol as { asyncDispose?: symbol };
-  return { stop, [asyncDispose]: stop } as unknown as Stoppable;
+  return { stop, [Symbol.asyncDispose]: stop };
 }

@@ -255,7 +255,7 @@ function checkHeaders({
   httpVersion,
 }: IncomingMessage): { status: number; cause: string } | undefined {
   if (URL_WITH_USER.test(url)) return { status: 400, cause: INVALID_URL };
-  // Older versions of Node hide the headers beyond the limit instead of rejecting them, so a client could push out the
+  // Early releases of Node 26 hide the headers beyond the limit instead of rejecting them, so a client could push out the
   // X-Forwarded-For that a proxy has appended.
   if (rawHeaders.length >= HEADER_COUNT_MAX * 2) return { status: 431, cause: HEADERS_TOO_LARGE };
   let hosts = 0;

@@ -7,7 +7,7 @@ import { type StatsFs, statfsSync } from "node:fs";
  */
 export function measureDisk(folder: string): { freeBytes: number; totalBytes: number } | undefined {
   // Blocks are counted in `frsize`. `bsize` is the best size for a transfer, which is 256 times as much on virtiofs, but
-  // older versions of Node have nothing else.
+  // Node 26.0 has nothing else.
   const { bavail, blocks, bsize, frsize }: StatsFs & { frsize?: number } = statfsSync(folder);
   const blockBytes = frsize || bsize;
   return blocks === 0 ? undefined : { freeBytes: bavail * blockBytes, totalBytes: blocks * blockBytes };

@@ -145,7 +145,7 @@ test("a slow reader of a streaming v2 watch misses no event", async () => {
   wire.socket.pause();
   for (let at = 0; at < 60; at++) set(served, "/a", `${at}-${"v".repeat(100_000)}`);
   wire.socket.resume();
-  // Node 22 sends the final newline as a chunk of its own.
+  // Early releases of Node 26 send the final newline as a chunk of its own.
   const text = await wire.waitFor(/"modifiedIndex":62,"createdIndex":62\}\}(?:\r\n1\r\n)?\n\r\n$/);
   expect(
     [...text.matchAll(/"node":\{"key":"\/a","value":"(\d+)-/g)].map((match) => Number(match[1])),
