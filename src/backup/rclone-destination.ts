@@ -105,18 +105,14 @@ export class RcloneDestination implements Destination {
 
   async #putDirectly(name: string, content: Buffer): Promise<void> {
     const path = join(tmpdir(), `quorate-upload-${randomBytes(8).toString("hex")}`);
-    const file = await open(path, "wx+", 0o600);
-    try {
-      await rm(path);
-      // Writing at a given position leaves the file's offset at the start, from where rclone reads.
-      for (let at = 0; at < content.length;)
-        at += (await file.write(content, at, content.length - at, at)).bytesWritten;
-      // Below the cutoff, rclone holds the file in memory, so it knows the size and can retry the upload.
-      const cutoff = `--streaming-upload-cutoff=${content.length + 1}B`;
-      await this.#rclone.run(["rcat", cutoff, this.#root + name], { input: file.fd });
-    } finally {
-      await file.close();
-    }
+    await using file = await open(path, "wx+", 0o600);
+    await rm(path);
+    // Writing at a given position leaves the file's offset at the start, from where rclone reads.
+    for (let at = 0; at < content.length;)
+      at += (await file.write(content, at, content.length - at, at)).bytesWritten;
+    // Below the cutoff, rclone holds the file in memory, so it knows the size and can retry the upload.
+    const cutoff = `--streaming-upload-cutoff=${content.length + 1}B`;
+    await this.#rclone.run(["rcat", cutoff, this.#root + name], { input: file.fd });
   }
 
   async #putAndRename(name: string, input: AsyncIterable<Uint8Array>): Promise<void> {

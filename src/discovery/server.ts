@@ -5,6 +5,7 @@ import type { Logger } from "pino";
 import { formatDelegationRecords } from "#discovery-api/messages/about.ts";
 import { DNS_TOKEN_TTL_SECONDS } from "#discovery-api/messages/protocol.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
+import { unwrapSuppressed } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MemoryGuard } from "#lib/limits/memory-guard.ts";
@@ -80,10 +81,9 @@ export async function startServing(
   logger: Logger,
   { ownsProcess = false, ...consoleOptions }: StartOptions = {},
 ): Promise<RunningService> {
-  const closers: (() => Promise<void> | void)[] = [];
-  const close = async (): Promise<void> => {
-    for (const closer of closers.toReversed()) await closer();
-  };
+  const parts = new AsyncDisposableStack();
+  const close = (): Promise<void> =>
+    parts.disposeAsync().catch((error: unknown) => Promise.reject(unwrapSuppressed(error)));
   try {
     const fileTls =
       options.tls &&
@@ -100,7 +100,7 @@ export async function startServing(
       reservedNames: new Set(zones.flatMap(({ taken }) => [...taken])),
       logger: logger.child({ caller: "discovery" }),
     });
-    closers.push(() => discovery.close());
+    parts.defer(() => discovery.close());
     await checkLastStart(options, store.registry, discovery.tokens, lacksAdminKey);
     if (lacksAdminKey)
       logger.warn(
@@ -119,10 +119,10 @@ export async function startServing(
         policy: new FollowPolicy(options.follow),
         logger: logger.child({ caller: "discovery/follow" }),
       });
-    closers.push(() => follower?.close());
+    parts.defer(() => follower?.close());
     discovery.observed.start();
     const backups = await store.serveBackups?.();
-    if (backups !== undefined) closers.push(() => backups.close());
+    if (backups !== undefined) parts.defer(() => backups.close());
 
     const metrics = new ServiceMetrics(discovery);
     if (store.metrics !== undefined) metrics.include(store.metrics);
@@ -143,12 +143,12 @@ export async function startServing(
     const tls = fileTls ?? certificate;
     const core: Core = { options, tls, certificate, access, discovery, follower, metrics, budget, logger };
     const guard = ownsProcess ? startGuard(core) : undefined;
-    closers.push(() => guard?.close());
+    parts.defer(() => guard?.close());
 
     const dns = options.listenDns.length === 0 ? undefined : await startDns(core);
-    if (dns !== undefined) closers.push(() => dns.close());
+    if (dns !== undefined) parts.defer(() => dns.close());
     const http = await startHttpAndGrpc(core, dns, { ...consoleOptions, frontEnds: store.frontEnds });
-    closers.push(() => http.close(SHUTDOWN_DEADLINE_MS));
+    parts.defer(() => http.close(SHUTDOWN_DEADLINE_MS));
 
     await rememberStart(options, store.registry, logger);
 
@@ -169,7 +169,7 @@ export async function startServing(
     warnAboutNameServers(options, logger);
     warnAboutSharedZones(options, logger);
     if (options.publicHost !== undefined) logPublicNotices(options.publicHost, options, logger);
-    if (certificate !== undefined) closers.push(() => certificate.close());
+    if (certificate !== undefined) parts.defer(() => certificate.close());
     certificate?.start();
     return { httpAddresses: http.addresses, dnsAddresses, close };
   } catch (error) {

@@ -92,6 +92,14 @@ export function isError(value: unknown): value is Error {
   return value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";
 }
 
+/**
+ * If a block fails and releasing one of its resources fails too, `using` throws a `SuppressedError`, which has neither a
+ * code nor a useful message. Returns the first failure in that case, and otherwise the value itself.
+ */
+export function unwrapSuppressed(error: unknown): unknown {
+  return error instanceof SuppressedError ? unwrapSuppressed(error.suppressed) : error;
+}
+
 /** Returns the message of a caught value, which need not be an Error. */
 export function getErrorMessage(error: unknown): string {
   return isError(error) ? error.message : String(error);

@@ -25,12 +25,8 @@ export async function withStoppedMember<T>(
   const { member, wal } = getDataPaths({ dataDir, walDir });
   const entries = [member, folder, wal].flatMap((each) => listMatchingPaths(each, /./));
   for (const path of [`${resolve(wal)}.lock`, ...entries]) checkLinks(path);
-  const lock = lockDataDir(dataDir, walDir === "" ? undefined : walDir);
-  try {
-    return await work(folder);
-  } finally {
-    lock.release();
-  }
+  using _lock = lockDataDir(dataDir, walDir === "" ? undefined : walDir);
+  return await work(folder);
 }
 
 /**

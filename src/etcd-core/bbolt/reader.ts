@@ -27,6 +27,10 @@ export class BboltReader extends BboltDatabase {
   close(): void {
     closeSync(this.#fd);
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 /**
@@ -34,12 +38,8 @@ export class BboltReader extends BboltDatabase {
  * @throws The same errors as `BboltReader.open`.
  */
 export function readBbolt<T>(path: string, read: (database: BboltDatabase) => T): T {
-  const reader = BboltReader.open(path);
-  try {
-    return read(reader);
-  } finally {
-    reader.close();
-  }
+  using reader = BboltReader.open(path);
+  return read(reader);
 }
 
 /**

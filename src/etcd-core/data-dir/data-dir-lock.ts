@@ -13,7 +13,7 @@ import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { readOrEmpty } from "#lib/files/read-or-empty.ts";
 
-export interface DataDirLock {
+export interface DataDirLock extends Disposable {
   release(): void;
 }
 
@@ -37,7 +37,7 @@ export function lockDataDir(dataDir: string, walDir?: string): DataDirLock {
     release();
     throw error;
   }
-  return { release };
+  return { release, [Symbol.dispose]: release };
 }
 
 function lockLog(log: string): Database.Database {

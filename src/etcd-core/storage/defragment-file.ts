@@ -40,11 +40,7 @@ function vacuum(path: string): void {
 }
 
 async function rewriteBbolt(path: string): Promise<void> {
-  const reader = BboltReader.open(path);
-  try {
-    const buckets = reader.listBuckets().map((name) => ({ name, items: () => reader.items(name) }));
-    await writeFileDurably(path, MODE, layOutFile(buckets).chunks());
-  } finally {
-    reader.close();
-  }
+  using reader = BboltReader.open(path);
+  const buckets = reader.listBuckets().map((name) => ({ name, items: () => reader.items(name) }));
+  await writeFileDurably(path, MODE, layOutFile(buckets).chunks());
 }

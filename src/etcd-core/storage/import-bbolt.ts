@@ -54,14 +54,10 @@ function convertOnThread(workerData: ImportData): Promise<ImportResult> {
 export async function convertBbolt(data: ImportData): Promise<ImportResult> {
   const { from, to } = data;
   try {
-    const reader = BboltReader.open(from);
-    try {
-      createFile(to);
-      await load(reader, data);
-      syncPath(to);
-    } finally {
-      reader.close();
-    }
+    using reader = BboltReader.open(from);
+    createFile(to);
+    await load(reader, data);
+    syncPath(to);
     return { type: "done" };
   } catch (error) {
     if (error instanceof RefusedError)

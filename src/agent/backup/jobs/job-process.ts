@@ -2,7 +2,7 @@
 
 import { flushCompileCache } from "node:module";
 import { explainDiskError } from "#etcd-core/data-dir/disk-errors.ts";
-import { EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, unwrapSuppressed } from "#lib/errors.ts";
 import { startThread } from "#lib/start-thread.ts";
 import {
   encodeFailure,
@@ -45,7 +45,7 @@ async function run({
 
 async function respond(request: JobRequest): Promise<void> {
   const response = await run(request).catch((error: unknown) =>
-    encodeFailure(explainDiskError("use the data directory", error)),
+    encodeFailure(explainDiskError("use the data directory", unwrapSuppressed(error))),
   );
   // Write the compile cache now, because the agent kills this process as soon as it has the response.
   flushCompileCache();

@@ -92,28 +92,23 @@ async function processKeys(
   toOperation: (row: KeyRow) => Operation,
   judge: (row: KeyRow, response: rpc.ResponseOp) => Pick<KeyRow, "state" | "seenRevision">,
 ): Promise<KeySummary> {
-  const table = new KeyTable(input.tableFile);
-  const member = new RetryingMember(input);
-  try {
-    for (const untilMs = performance.now() + WORK_MS; performance.now() < untilMs;) {
-      const rows = table.takeBatch(states, BATCH);
-      if (rows.length === 0) break;
-      const responses = await sendInParts(member, rows.map(toOperation));
-      table.inTransaction(() => {
-        for (const [at, row] of rows.entries()) {
-          const response = responses[at];
-          table.update({
-            ...row,
-            ...(response === undefined ? { state: "oversized" } : judge(row, response)),
-          });
-        }
-      });
-    }
-    return table.summarize();
-  } finally {
-    member.close();
-    table.close();
+  using table = new KeyTable(input.tableFile);
+  using member = new RetryingMember(input);
+  for (const untilMs = performance.now() + WORK_MS; performance.now() < untilMs;) {
+    const rows = table.takeBatch(states, BATCH);
+    if (rows.length === 0) break;
+    const responses = await sendInParts(member, rows.map(toOperation));
+    table.inTransaction(() => {
+      for (const [at, row] of rows.entries()) {
+        const response = responses[at];
+        table.update({
+          ...row,
+          ...(response === undefined ? { state: "oversized" } : judge(row, response)),
+        });
+      }
+    });
   }
+  return table.summarize();
 }
 
 /**
@@ -165,6 +160,10 @@ class RetryingMember {
   close(): void {
     this.#connection?.close();
     this.#connection = undefined;
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 }
 

@@ -105,7 +105,7 @@ export class KeyTable {
     return Object.fromEntries(groups) as KeySummary;
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     this.#db.close();
   }
 }

@@ -86,24 +86,20 @@ export function fetchKeys(
   const prefix = decodeLatin1(utf8Encode(input.prefix));
   return withSnapshot(input, (file) => {
     rmSync(input.tableFile, { force: true });
-    const table = new KeyTable(input.tableFile);
-    try {
-      // The bucket has each key's revisions in order, so its last one remains in the table.
-      const fill = (snapshot: BboltDatabase): void => {
-        for (const item of snapshot.items("key")) {
-          const { key, value, lease } = decodeMessage(KeyValueSchema, item.value);
-          const name = decodeLatin1(key);
-          if (!name.startsWith(prefix)) continue;
-          if (name.startsWith(KUBERNETES_PREFIX)) throw createKubernetesError(input.prefix);
-          if (decodeRevisionKey(item.key).isTombstone) table.delete(key);
-          else table.put({ key, value, state: chooseFirstState(name, lease), seenRevision: 0 });
-        }
-      };
-      table.inTransaction(() => readBbolt(file, fill));
-      return table.summarize();
-    } finally {
-      table.close();
-    }
+    using table = new KeyTable(input.tableFile);
+    // The bucket has each key's revisions in order, so its last one remains in the table.
+    const fill = (snapshot: BboltDatabase): void => {
+      for (const item of snapshot.items("key")) {
+        const { key, value, lease } = decodeMessage(KeyValueSchema, item.value);
+        const name = decodeLatin1(key);
+        if (!name.startsWith(prefix)) continue;
+        if (name.startsWith(KUBERNETES_PREFIX)) throw createKubernetesError(input.prefix);
+        if (decodeRevisionKey(item.key).isTombstone) table.delete(key);
+        else table.put({ key, value, state: chooseFirstState(name, lease), seenRevision: 0 });
+      }
+    };
+    table.inTransaction(() => readBbolt(file, fill));
+    return table.summarize();
   });
 }
 

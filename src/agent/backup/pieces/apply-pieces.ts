@@ -51,20 +51,15 @@ export interface AppliedLeases {
 /** @throws the errors of `PieceStore.read`, of `rewind` and of `writeFileDurably`. */
 export async function applyPieces(store: PieceStore, application: PieceApplication): Promise<AppliedLeases> {
   const { backup, from, to, revision, keepsHistory } = application;
-  const database = BboltReader.open(from);
-  const pieces = new SpooledPieces(toTemporaryPath(to), backup.revision, revision);
-  try {
-    const isRewound = revision <= backup.revision;
-    if (!isRewound) await store.read(backup, revision, (piece) => pieces.add(piece));
-    const history = isRewound ? rewind(database, revision) : append(database, pieces, keepsHistory);
-    const { items, guessedLeases } = listLeases(database, pieces, history.changed.values());
-    const { chunks } = layOutFile(buildBuckets(database, history, items));
-    await writeFileDurably(to, 0o600, withHash(chunks()));
-    return { guessedLeases };
-  } finally {
-    database.close();
-    pieces.close();
-  }
+  using pieces = new SpooledPieces(toTemporaryPath(to), backup.revision, revision);
+  using database = BboltReader.open(from);
+  const isRewound = revision <= backup.revision;
+  if (!isRewound) await store.read(backup, revision, (piece) => pieces.add(piece));
+  const history = isRewound ? rewind(database, revision) : append(database, pieces, keepsHistory);
+  const { items, guessedLeases } = listLeases(database, pieces, history.changed.values());
+  const { chunks } = layOutFile(buildBuckets(database, history, items));
+  await writeFileDurably(to, 0o600, withHash(chunks()));
+  return { guessedLeases };
 }
 
 /** Keeps the decrypted pieces on disk, because they are read several times, and may not fit into memory. */
@@ -113,7 +108,7 @@ class SpooledPieces {
     }
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     closeSync(this.#fd);
   }
 

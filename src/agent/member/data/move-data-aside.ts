@@ -22,22 +22,18 @@ export function moveDataAside(config: DataLocation, reason: string, logger: Pick
   const wal = resolve(getDataPaths(config).wal);
   try {
     makeDirectory(member);
-    const lock = lockDataDir(dataDir, wal);
-    try {
-      const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
-      const folder = findUnfinished(config, wal) ?? mkdtempSync(join(dataDir, `aside-${time}-`));
-      const isSeparate = !wal.startsWith(member + sep) && existsSync(wal);
-      const walTo = isSeparate ? `${wal}.${basename(folder)}` : undefined;
-      syncPath(dataDir);
-      // Move the log first, in case we crash in between: a member does not start on a database without a log, but it
-      // would start on a log alone.
-      if (walTo !== undefined) moveDurably(wal, walTo);
-      moveDurably(member, join(folder, "member"));
-      logger.warn({ reason, to: folder, "wal-to": walTo }, "moved this member's data aside");
-      return folder;
-    } finally {
-      lock.release();
-    }
+    using _lock = lockDataDir(dataDir, wal);
+    const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
+    const folder = findUnfinished(config, wal) ?? mkdtempSync(join(dataDir, `aside-${time}-`));
+    const isSeparate = !wal.startsWith(member + sep) && existsSync(wal);
+    const walTo = isSeparate ? `${wal}.${basename(folder)}` : undefined;
+    syncPath(dataDir);
+    // Move the log first, in case we crash in between: a member does not start on a database without a log, but it
+    // would start on a log alone.
+    if (walTo !== undefined) moveDurably(wal, walTo);
+    moveDurably(member, join(folder, "member"));
+    logger.warn({ reason, to: folder, "wal-to": walTo }, "moved this member's data aside");
+    return folder;
   } catch (cause) {
     if (cause instanceof EnvironmentError) throw cause;
     const message = `cannot move the data in ${dataDir} aside: ${getErrorMessage(cause)}`;

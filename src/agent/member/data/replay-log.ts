@@ -5,7 +5,7 @@
  * The member's own program cannot do this job. An entry that crashes etcd at every start is one reason for a recovery, and
  * after a rollback the program is an older release, which applies transactions that the cluster had denied.
  */
-import { constants, copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { constants, copyFileSync, existsSync, mkdtempDisposableSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { LogPosition } from "#etcd-api/peers/log-position.ts";
 import { toNumber } from "#etcd-api/proto/codec.ts";
@@ -46,7 +46,7 @@ const OPTIONS: V3Options = {
  * Locks the data, and passes `use` a bbolt file in which every entry is applied. That file may be the member's own, so
  * `use` must only read it.
  * @param workFolder Must exist, and have room for two copies of the database.
- * @throws EnvironmentError, RefusedError, or a system error.
+ * @throws EnvironmentError, RefusedError, or a system error; SuppressedError if the copies cannot be removed either.
  */
 export async function replayLog<T>(
   location: DataLocation,
@@ -55,15 +55,10 @@ export async function replayLog<T>(
 ): Promise<T> {
   const paths = getDataPaths(location);
   makeDataFolder(paths.member);
-  const folder = mkdtempSync(join(workFolder, "replay-"));
-  const lock = lockDataDir(location.dataDir, paths.wal);
-  try {
-    const files = openMemberFiles(paths);
-    return await use(await completeDatabase(files, folder), files.lastEntry);
-  } finally {
-    lock.release();
-    rmSync(folder, { recursive: true, force: true });
-  }
+  using folder = mkdtempDisposableSync(join(workFolder, "replay-"));
+  using _lock = lockDataDir(location.dataDir, paths.wal);
+  const files = openMemberFiles(paths);
+  return await use(await completeDatabase(files, folder.path), files.lastEntry);
 }
 
 async function completeDatabase(files: MemberFiles, workFolder: string): Promise<string> {
