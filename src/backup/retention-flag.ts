@@ -27,7 +27,7 @@ function parseRetention(given: string): Retention {
     if (counts.has(name)) throw new Error(`expected only one number for ${name}`);
     counts.set(name, Number(count));
   }
-  checkTotal([...counts.values()].reduce((sum, count) => sum + count));
+  checkTotal(counts.values().reduce((sum, count) => sum + count));
   return Object.fromEntries(counts);
 }
 

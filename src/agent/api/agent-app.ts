@@ -127,12 +127,10 @@ export function trustSignedCallers(key: TokenKey): MiddlewareHandler<Env> {
   const connections = new WeakMap<Socket, { readonly signer: Signer; readonly openedAtMs: number }>();
   return (c, next) => {
     const { socket, method = "", url: path = "" } = c.env.incoming;
-    const connection = connections.get(socket) ?? {
+    const { signer, openedAtMs } = connections.getOrInsertComputed(socket, () => ({
       signer: new Signer(key, socket as TLSSocket),
       openedAtMs: performance.now(),
-    };
-    connections.set(socket, connection);
-    const { signer, openedAtMs } = connection;
+    }));
     if (performance.now() - openedAtMs > CONNECTION_AGE_MS_MAX) c.env.outgoing.shouldKeepAlive = false;
     const signature = c.req.header(SIGNATURE_HEADER) ?? "";
     c.set("caller", {

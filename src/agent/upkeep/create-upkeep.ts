@@ -100,7 +100,7 @@ export async function checkHealing(
   await withConnection(cluster, signal, async () => {
     const { traffic } = await cluster.survey();
     await cluster.checkRole();
-    if (![...traffic.values()].some(({ isLeader }) => isLeader))
+    if (!traffic.values().some(({ isLeader }) => isLeader))
       throw new EnvironmentError(
         "unavailable",
         "the leader's peer traffic is unknown, so no member can be found dead",

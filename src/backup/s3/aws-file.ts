@@ -21,8 +21,7 @@ export function parseAwsFile(path: string, text: string): ReadonlyMap<string, Aw
     const [, heading] = /^\[(.+)\]/.exec(line) ?? [];
     if (heading !== undefined) {
       const name = heading.trim().replace(/^(\S+)\s+(["']?)(.*)\2$/, "$1 $3");
-      section = sections.get(name) ?? {};
-      sections.set(name, section);
+      section = sections.getOrInsert(name, {});
       parent = undefined;
       continue;
     }

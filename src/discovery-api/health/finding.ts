@@ -127,9 +127,7 @@ export function findCauses<Machine extends { readonly name: string }>(
     for (const cause of [check(machine)].flat()) {
       if (cause === undefined) continue;
       const key = `${cause.code} ${cause.key ?? `${cause.predicate} ${cause.advice}`}`;
-      const group = groups.get(key) ?? { cause, names: [] };
-      group.names.push(machine.name);
-      groups.set(key, group);
+      groups.getOrInsert(key, { cause, names: [] }).names.push(machine.name);
     }
   }
   return [...groups.values()].map(({ cause: { code, predicate, advice }, names }) =>

@@ -88,15 +88,14 @@ export class Notifier {
   }
 
   #notify(zone: string): void {
-    const state = this.#zones.get(zone) ?? {
+    const state = this.#zones.getOrInsert(zone, {
       id: 0,
       sentAt: Number.NEGATIVE_INFINITY,
       attempts: 0,
       source: 0,
       refusals: 0,
       timer: undefined,
-    };
-    this.#zones.set(zone, state);
+    });
     // A first attempt is already scheduled and will cover this change.
     if (state.timer !== undefined && state.attempts === 0) return;
     state.attempts = 0;

@@ -99,7 +99,7 @@ export function parseUrlsMap(text: string): ReadonlyMap<string, readonly string[
     const at = piece.indexOf("=");
     const name = at === -1 ? piece : piece.slice(0, at);
     const url = at === -1 ? "" : piece.slice(at + 1);
-    given.set(name, [...(given.get(name) ?? []), url]);
+    given.getOrInsert(name, []).push(url);
   }
   return new Map(
     [...given].map(([name, urls]) => [name, urls.map((url) => parseUrl(url.trim()).text).toSorted()]),

@@ -102,8 +102,7 @@ export class EventStreams {
   }
 
   #subscribe(topic: string, page: OpenPage): () => void {
-    const pages = this.#topics.get(topic) ?? new Set();
-    this.#topics.set(topic, pages.add(page));
+    const pages = this.#topics.getOrInsert(topic, new Set()).add(page);
     if (pages.size > this.#options.topicStreamsMax) {
       const [oldest = page] = pages;
       pages.delete(oldest);

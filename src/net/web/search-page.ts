@@ -97,7 +97,7 @@ function buildExcerpt(passages: readonly string[], terms: ReadonlySet<string>): 
   const counts = passages.map((passage) => new Set(findMatchingTerms(passage, terms)).size);
   const text = (passages[counts.indexOf(Math.max(...counts))] ?? "").replaceAll(/\s+/g, " ");
   const first =
-    [...text.matchAll(SEARCH_WORD)].find(([word]) => findMatchingTerms(word, terms).length > 0)?.index ?? 0;
+    text.matchAll(SEARCH_WORD).find(([word]) => findMatchingTerms(word, terms).length > 0)?.index ?? 0;
   const start = first < EXCERPT_LENGTH / 2 ? 0 : text.lastIndexOf(" ", first - EXCERPT_LEAD) + 1;
   const end = text.indexOf(" ", start + EXCERPT_LENGTH);
   return (start > 0 ? "… " : "") + (end < 0 ? text.slice(start) : `${text.slice(start, end)} …`);

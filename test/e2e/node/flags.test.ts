@@ -229,7 +229,7 @@ describe.each([
     const own = await runQuorateNode(argv, each.env ?? {});
     expect(own.code).toBe(theirs.code);
     expect(theirs.reason).not.toBe("");
-    const words = each.both ?? new RegExp(`^${theirs.reason.replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&")}`);
+    const words = each.both ?? new RegExp(`^${RegExp.escape(theirs.reason)}`);
     expect([own.reason, theirs.reason]).toEqual([expect.stringMatching(words), expect.stringMatching(words)]);
   });
 });

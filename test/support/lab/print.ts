@@ -26,7 +26,7 @@ export class Print {
       .replaceAll(PIECES, (piece, id: string | undefined, day: string | undefined) => {
         if (piece === "…") return "[^]*?";
         if (day !== undefined) return DAY;
-        if (id === undefined) return piece.replace(/[\\^$.*+?()[\]{}|]/, "\\$&");
+        if (id === undefined) return RegExp.escape(piece);
         const known = this.#ids.get(id);
         if (known !== undefined) return ` *${known}`;
         const again = unknown.indexOf(id) + 1;

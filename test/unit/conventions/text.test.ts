@@ -47,7 +47,7 @@ test("the lock file names no registry, so that npm uses the one that is configur
 
 test("no file names the host of a package registry or mirror", () => {
   const hosts = ["registry.npmjs", "registry.yarnpkg", "deb.debian", "snapshot.debian", "proxy.golang"];
-  const pattern = new RegExp(hosts.map((host) => host.replace(".", "\\.")).join("|"));
+  const pattern = new RegExp(hosts.map((host) => RegExp.escape(host)).join("|"));
   expect(findMatchingLines(files, pattern)).toEqual([]);
 });
 

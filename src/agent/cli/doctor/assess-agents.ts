@@ -37,7 +37,7 @@ export function assessAgents(facts: AgentFacts): ReportSection | undefined {
  */
 function explainSilence({ failures }: MachineSurvey): Problem {
   const answers = [...failures].map(([address, { text }]) => `${address}: ${text}`);
-  const isRejected = [...failures.values()].some(({ type }) => type === "certificate");
+  const isRejected = failures.values().some(({ type }) => type === "certificate");
   return { problem: answers.toSorted().join("; "), advice: isRejected ? USE_CERTIFICATE : REACH_AGENTS };
 }
 

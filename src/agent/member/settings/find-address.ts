@@ -206,7 +206,7 @@ function readIpv6Flags(): ReadonlyMap<string, number> {
   try {
     const rows = readFileSync("/proc/net/if_inet6", "utf8").matchAll(/^(\w{32}) \w+ \w+ \w+ (\w+)/gm);
     return new Map(
-      [...rows].map(([, hex = "", flags = ""]) => {
+      rows.map(([, hex = "", flags = ""]) => {
         const { address } = new SocketAddress({
           address: hex.replaceAll(/.{4}(?!$)/g, "$&:"),
           family: "ipv6",

@@ -199,9 +199,9 @@ function checkAnswers({ machines, failures }: ClusterStatus, { error }: TokenHin
     answers.length === 0
       ? "no machine of this cluster is known"
       : `no agent has answered (${answers.join("; ")})`;
-  if ([...failures.values()].some(({ type }) => type === "certificate"))
+  if (failures.values().some(({ type }) => type === "certificate"))
     return createFinding("no_answer", problem, CERTIFICATE_ADVICE);
-  if ([...failures.values()].some(({ isOtherToken }) => isOtherToken))
+  if (failures.values().some(({ isOtherToken }) => isOtherToken))
     return createFinding("no_answer", problem, OTHER_SECRET_ADVICE);
   return createFinding(
     "no_answer",

@@ -171,7 +171,7 @@ function getSilenceMs({ id }: ReportedMember, { liveness, startMs }: AssessedSur
  */
 function compareAbsence(a: ReportedMember, b: ReportedMember, seen: AssessedSurvey): number {
   const countFailures = ({ id }: ReportedMember): number =>
-    [...seen.traffic.values()].reduce((sum, { sendFailures }) => sum + (sendFailures.get(id) ?? 0), 0);
+    seen.traffic.values().reduce((sum, { sendFailures }) => sum + (sendFailures.get(id) ?? 0), 0);
   return (
     getSilenceMs(b, seen) - getSilenceMs(a, seen) ||
     countFailures(b) - countFailures(a) ||

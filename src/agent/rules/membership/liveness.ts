@@ -64,7 +64,7 @@ export function isReachable(id: string, { answering, listening }: Survey): boole
 
 /** Whether more surveys are needed to tell if a member whose ports answer hangs. That takes a few seconds at most. */
 export function hasUnheardMember({ liveness }: AssessedSurvey): boolean {
-  return [...liveness.values()].some(({ type, sinceMs }) => type === "alive" && sinceMs !== undefined);
+  return liveness.values().some(({ type, sinceMs }) => type === "alive" && sinceMs !== undefined);
 }
 
 /** Returns undefined unless the voter keeps exiting. Such a voter may talk to the leader each time before it does. */

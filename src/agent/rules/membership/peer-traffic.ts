@@ -73,5 +73,5 @@ function readSeries(metrics: string, name: string, label: string): Record<string
   const lines = metrics.matchAll(
     new RegExp(`^${name}\\{${label}="([1-9a-f][\\da-f]{0,15})"\\} (\\S+)$`, "gm"),
   );
-  return Object.fromEntries([...lines].map(([, id = "", value]) => [id, Number(value)]));
+  return Object.fromEntries(lines.map(([, id = "", value]) => [id, Number(value)]));
 }

@@ -60,7 +60,7 @@ export async function askMembers(first: readonly string[], asking: Asking): Prom
   const failures = [...errors].map(([url, error]) => `${url}: ${getErrorMessage(error)}`);
   if (
     views.length === 0 &&
-    [...errors.values()].some((it) => it instanceof EtcdError && it.outcome === "rejected")
+    errors.values().some((it) => it instanceof EtcdError && it.outcome === "rejected")
   )
     throw new RefusedError("join_denied", `the members reject these credentials: ${failures.join("; ")}`, {
       advice: "set --user or --cert to any user of the cluster, who needs no role",

@@ -51,5 +51,5 @@ export function describeFailures(failures: Failures): string {
 }
 
 export function hasOtherCluster(failures: Failures): boolean {
-  return [...failures.values()].some(({ cause }) => cause instanceof WrongClusterError);
+  return failures.values().some(({ cause }) => cause instanceof WrongClusterError);
 }

@@ -112,8 +112,7 @@ function formatPair(
     : parts.map((part) => `${(hex ? toHexEscapes : decodeRawText)(kv[part])}\n`).join("");
 }
 
-const toHexEscapes = (bytes: Uint8Array): string =>
-  Buffer.from(bytes).toString("hex").replaceAll(/../g, "\\x$&");
+const toHexEscapes = (bytes: Uint8Array): string => bytes.toHex().replaceAll(/../g, "\\x$&");
 
 function pairFields(kv: KeyValue | undefined, prefix = ""): FieldLine[] {
   if (kv === undefined) return [];

@@ -70,7 +70,7 @@ export async function tryProxy(
 }
 
 function listFirstPeers(config: NodeConfig, { peers }: FoundingPeers): KnownCluster {
-  const members = new Map<string, readonly string[]>();
-  for (const { name, url } of peers) members.set(name, [...(members.get(name) ?? []), url]);
+  const members = new Map<string, string[]>();
+  for (const { name, url } of peers) members.getOrInsert(name, []).push(url);
   return toFirstPeers({ members, token: getDiscoveryToken(config) || config.initialClusterToken });
 }

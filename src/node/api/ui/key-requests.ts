@@ -53,7 +53,7 @@ const STATUSES = {
 
 export async function showKeys(request: HonoRequest, browser: KeyBrowser): Promise<UiPageContent | Response> {
   const query = parseForm(new URL(request.url).search) ?? new URLSearchParams();
-  if ([...query.values()].some(({ length }) => length > KEY_LENGTH_MAX))
+  if (query.values().some(({ length }) => length > KEY_LENGTH_MAX))
     return { ...renderFailure("Request rejected", new KeyAccessError("invalid", KEY_TOO_LONG)), status: 414 };
   const key = query.get("key") ?? "";
   const revision = browser.mayWrite ? parseRevision(query.get("edit")) : undefined;

@@ -56,7 +56,7 @@ test("/v2/members adds, updates, lists and removes a member", async () => {
   expect(await send("PUT", "/1", [b])).toEqual([204, ""]);
   const [, list] = await send("GET", "");
   expect(list).toMatch(
-    new RegExp(`^\\{"members":\\[${memberJson([b]).replace(/[[\]{}.]/g, "\\$&")},\\{"id":"8e9e05c52164694d"`),
+    new RegExp(`^\\{"members":\\[${RegExp.escape(memberJson([b]))},\\{"id":"8e9e05c52164694d"`),
   );
   expect(await send("DELETE", "/1")).toEqual([204, ""]);
   expect((await send("GET", ""))[1]).not.toContain('"1"');
