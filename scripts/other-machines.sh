@@ -170,7 +170,7 @@ enter_namespaces() {
   mkdir "$base"/{"$copy",home,node}
   ln -s "$(node -p process.execPath)" "$(command -v npm)" "$base/node"
   git ls-files -z --cached --others --exclude-standard |
-    tar -c --ignore-failed-read --exclude=node_modules/.bin/node --null -T - node_modules | tar -x -C "$base/$copy"
+    tar -c --ignore-failed-read --null -T - node_modules | tar -x -C "$base/$copy"
   cd "$base/$copy"
   OTHER_MACHINE_BASE=$base unshare --net --mount --pid --mount-proc --kill-child bash scripts/other-machines.sh "$@" </dev/null
 }

@@ -1,4 +1,5 @@
 /** The public API: everything that `import … from "quorate"` offers. docs/reference/api.md describes it. */
+import "./lib/require-node.ts";
 import { warnIfStale } from "./lib/files/warn-if-stale.ts";
 
 export type * from "#discovery-api/client/client-types.ts";

@@ -32,11 +32,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-24.04]
-        # 26 is the oldest version in "engines". Under 18, `npm test` fetches a newer Node.
-        node: ["18", "26"]
-        include:
-          - { os: macos-15, node: "26" }
+        os: [ubuntu-24.04, macos-15]
+        # Every 26.x must work, so test the first and the latest.
+        node: ["26.0", "26"]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 15
     steps:

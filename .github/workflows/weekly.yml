@@ -51,13 +51,12 @@ jobs:
       fail-fast: false
       matrix:
         machine: [container, laptop, server]
-        node: ["22", "24", "26"]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
-        with: { node-version: "${{ matrix.node }}", cache: npm }
+        with: { node-version-file: .nvmrc, cache: npm }
       - run: npm ci
       - run: sudo env "PATH=$PATH" scripts/other-machines.sh ${{ matrix.machine }}
 

@@ -1,8 +1,6 @@
 /** The versions of quorate that a run measures: this checkout, and the one of `--baseline`. */
-import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError } from "#lib/errors.ts";
-import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { captureOutput } from "../processes.ts";
 import { BASELINE_SUFFIX } from "../report.ts";
 import type { Run } from "../run.ts";
@@ -35,7 +33,7 @@ export function listCheckouts(run: Run): readonly Checkout[] {
 
 /**
  * Returns the checkout of `--baseline`, if there is one. Its first command also installs its dependencies.
- * @throws EnvironmentError if the checkout does not run, or runs under another Node than this process.
+ * @throws EnvironmentError if the checkout does not run.
  */
 export function findBaseline({ baseline }: Pick<Run, "baseline">): Checkout | undefined {
   if (baseline === undefined) return undefined;
@@ -43,21 +41,5 @@ export function findBaseline({ baseline }: Pick<Run, "baseline">): Checkout | un
   const version = /^quorate \S+/m.exec(captureOutput(program, ["--version"]))?.[0];
   if (version === undefined)
     throw new EnvironmentError("benchmark_failed", `--baseline ${baseline}: ${program} does not run`);
-  checkSameNode(baseline);
   return { name: version + BASELINE_SUFFIX, key: "baseline", program };
-}
-
-/**
- * A checkout may have fetched its own Node. Even two builds of one version differ in their start time and memory, and
- * the report would credit that difference to quorate.
- */
-function checkSameNode(baseline: string): void {
-  const link = join(baseline, "node_modules/.bin/node");
-  if (!existsSync(link) || realpathSync(link) === process.execPath) return;
-  const command = `ln -sf ${quoteForShell(process.execPath)} ${quoteForShell(link)}`;
-  throw new EnvironmentError(
-    "benchmark_failed",
-    `--baseline ${baseline} runs under its own Node, which would distort the comparison`,
-    { advice: `give it this checkout's Node with \`${command}\`` },
-  );
 }

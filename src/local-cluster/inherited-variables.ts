@@ -54,7 +54,7 @@ export const HIDDEN_VARIABLES: Environment = {
  * so all but the harmless ones are removed.
  */
 export function hideSettings(environment: Environment): Environment {
-  const setting = /^(?:AWS_|RCLONE_|ETCD_|ETCDCTL_(?!API$|\w+_TIMEOUT$)|QUORATE_(?!NODE$))/;
+  const setting = /^(?:AWS_|RCLONE_|ETCD_|ETCDCTL_(?!API$|\w+_TIMEOUT$)|QUORATE_)/;
   const names = Object.keys(environment).filter((name) => setting.test(name));
   return Object.fromEntries(names.map((name) => [name, undefined]));
 }

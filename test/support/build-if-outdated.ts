@@ -12,7 +12,7 @@ export function setup(): void {
   const builtAt = getModifiedTime(OUTPUT);
   if (globSync(INPUTS, { cwd: ROOT }).every((input) => getModifiedTime(input) < builtAt)) return;
   console.error("quorate: building quorate ...");
-  execFileSync(process.execPath, [join(ROOT, "scripts/build.ts")], { stdio: "inherit" });
+  execFileSync(process.execPath, ["scripts/set-up.js", "--build"], { cwd: ROOT, stdio: "inherit" });
 }
 
 function getModifiedTime(path: string): number {

@@ -82,6 +82,9 @@ function findEtcd(minor: string, folders: readonly string[], hint: string): Foun
   return { type: "found", value: { version, etcd: etcd.value, etcdctl: etcdctl.value } };
 }
 
+/** The Node of Ubuntu 22.04, which is too old for quorate. */
+export const oldNode = findProgram("node", [join(CACHE, "old-node/bin")]);
+
 export const etcd31 = findEtcd("3.1", [join(CACHE, "etcd-3.1/bin")], "run .ci/install");
 export const etcd33 = findEtcd("3.3", [join(CACHE, "etcd-3.3/bin")], "run .ci/install");
 export const etcd34 = findEtcd("3.4", SEARCH_FOLDERS, "apt-get install etcd-server etcd-client");

@@ -37,7 +37,7 @@ test("every npm script that the README or a guide names sets up a fresh clone by
   const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
   const names = userDocs.flatMap((file) => read(file).match(/(?<=npm run )\w+(?::\w+)?/g) ?? []);
   expect(names).toContain("package");
-  const setsUp = /^(?:exec )?node scripts\/with-node\.cjs /;
+  const setsUp = /^(?:exec )?(?:node scripts\/set-up\.js|bin\/quorate) /;
   expect([...new Set(names)].filter((name) => !setsUp.test(scripts[name] ?? ""))).toEqual([]);
 });
 

@@ -1,7 +1,5 @@
 /** Other projects install quorate, and use it with their own test runners and package managers. See README.md. */
-import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from "vitest";
 import { findProgram } from "#test/support/lab/binaries.ts";
@@ -11,15 +9,7 @@ import { ROOT } from "#test/unit/cli/support/command.ts";
 import { createSources, Project, type Sources } from "./project.ts";
 import { installTools } from "./tools.ts";
 
-const { isSupported } = createRequire(import.meta.url)("#scripts/setup/choose-node.cjs") as {
-  isSupported: (version: string) => boolean;
-};
-
-const OWN_NODE = process.execPath;
-const systemNode = findProgram("node", ["/usr/local/bin", "/usr/bin"]);
-const NODES = systemNode.type === "found" ? [OWN_NODE, systemNode.value] : [OWN_NODE];
 const VERSION = /^quorate \d\S+$/m;
-const TOO_OLD = "quorate needs Node 26 or newer";
 
 const PAGE = readFileSync(join(ROOT, "docs/start/testing.md"), "utf8");
 const JEST_EXAMPLE = /^\/\/ greeting\.test\.js\n[^]*?(?=^```)/m.exec(PAGE)?.[0] ?? "";
@@ -86,69 +76,55 @@ describe.for([
   ["a linked clone", "clone"],
   ["the packed file", "packed"],
 ] as const)("with %s", ([, source]) => {
-  /** A clone has its own Node, but the packed file depends on the user's. */
-  const canRunUnder = (node: string): boolean =>
-    source === "clone" ||
-    isSupported(execFileSync(node, ["-p", "process.versions.node"], { encoding: "utf8" }));
-
-  /** Runs a command under each Node. It must print `expected`, or else say that this Node is too old. */
-  async function expectUnderEachNode(project: Project, line: string, expected: RegExp): Promise<void> {
-    for (const node of NODES) {
-      const { code, output } = await project.run(node, "sh", "-c", line);
-      const canRun = canRunUnder(node);
-      expect(output, `${line} under ${node}`).toMatch(canRun ? expected : TOO_OLD);
-      expect(code, `${line} under ${node}\n${output}`).toBe(canRun ? 0 : 1);
-    }
-  }
-
   test("npm installs it for npx, Jest, ts-jest and tsc", async (context) => {
     const project = openProject(context);
-    await project.ok(OWN_NODE, "npm", "install", "--save-dev", sources[source]);
-    await expectUnderEachNode(project, "npx quorate version", VERSION);
+    await project.ok("npm", "install", "--save-dev", sources[source]);
+    expect(await project.ok("npx", "quorate", "version")).toMatch(VERSION);
 
     project.write("greeting.test.js", JEST_EXAMPLE);
     project.write("sandbox.test.js", JEST_SANDBOX);
-    await expectUnderEachNode(project, "jest", /^Tests: +4 passed, 4 total$/m);
+    expect(await project.ok("jest")).toMatch(/^Tests: +4 passed, 4 total$/m);
 
     project.write("typed.test.ts", TYPED_TEST);
     for (const module of ["commonjs", "node16"]) {
       const compilerOptions = { module, target: "es2020", strict: true, types: ["jest"], noEmit: true };
       project.write("tsconfig.json", JSON.stringify({ compilerOptions }));
-      await project.ok(OWN_NODE, "tsc");
+      await project.ok("tsc");
     }
-    for (const node of NODES)
-      expect(await project.ok(node, "jest", "--preset=ts-jest", "typed")).toMatch(/^Tests: +1 passed/m);
+    expect(await project.ok("jest", "--preset=ts-jest", "typed")).toMatch(/^Tests: +1 passed/m);
   });
 
   test("Yarn installs it with Plug'n'Play, for scripts and for `yarn quorate`", async (context) => {
     const project = openProject(context);
     const protocol = source === "clone" ? "portal" : "file";
-    await project.ok(OWN_NODE, "yarn", "add", "--dev", `quorate@${protocol}:${sources[source]}`);
+    await project.ok("yarn", "add", "--dev", `quorate@${protocol}:${sources[source]}`);
     expect(existsSync(join(project.dir, ".pnp.cjs"))).toBe(true);
     project.write("script.mjs", SCRIPT);
-    await expectUnderEachNode(project, "yarn node script.mjs", /^status 200 /m);
-    await expectUnderEachNode(project, "yarn quorate version", VERSION);
-    await expectUnderEachNode(project, "yarn quorate unknown 2>&1; [ $? = 2 ] || exit 1", /unknown/);
+    expect(await project.ok("yarn", "node", "script.mjs")).toMatch(/^status 200 /m);
+    expect(await project.ok("yarn", "quorate", "version")).toMatch(VERSION);
+    expect(await project.ok("sh", "-c", "yarn quorate unknown 2>&1; [ $? = 2 ] || exit 1")).toMatch(
+      /unknown/,
+    );
     const signed = "yarn quorate up --signed --size 1 --port 0 --exec -- yarn quorate ctl put a b";
-    expect(await project.ok(OWN_NODE, "sh", "-c", signed)).toMatch(/^OK$/m);
+    expect(await project.ok("sh", "-c", signed)).toMatch(/^OK$/m);
   });
 
   test("pnpm installs it for scripts and for `pnpm quorate`", async (context) => {
     const project = openProject(context);
-    await project.ok(OWN_NODE, "pnpm", "add", "--save-dev", sources[source]);
+    await project.ok("pnpm", "add", "--save-dev", sources[source]);
     expect(existsSync(join(project.dir, "pnpm-lock.yaml"))).toBe(true);
     project.write("script.mjs", SCRIPT);
-    await expectUnderEachNode(project, "node script.mjs", /^status 200 /m);
-    await expectUnderEachNode(project, "pnpm quorate version", VERSION);
+    expect(await project.ok("node", "script.mjs")).toMatch(/^status 200 /m);
+    expect(await project.ok("pnpm", "quorate", "version")).toMatch(VERSION);
   });
 
   test("Bun runs a test, and a script that leaves its cluster running", async (context) => {
     const project = openProject(context);
-    await project.ok(OWN_NODE, source === "clone" ? "npm" : "bun", "install", "-D", sources[source]);
+    await project.ok(source === "clone" ? "npm" : "bun", "install", "-D", sources[source]);
     project.write("bun.test.ts", BUN_TEST);
-    await expectUnderEachNode(project, "bun test", /^ 1 pass$/m);
+    expect(await project.ok("bun", "test")).toMatch(/^ 1 pass$/m);
     project.write("script.mjs", SCRIPT);
-    const [, url = ""] = /^status 200 (\S+)$/.exec(await project.ok(OWN_NODE, "bun", "script.mjs")) ?? [];
+    const [, url = ""] = /^status 200 (\S+)$/.exec(await project.ok("bun", "script.mjs")) ?? [];
     await expect
       .poll(() => fetch(url).catch((error: Error) => error.cause))
       .toMatchObject({ code: "ECONNREFUSED" });

@@ -1,7 +1,7 @@
 /** A user's project, and the two forms in which it can install quorate. Every path has a space in it. */
 import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import type { Finished, Lab, Place, StartOptions } from "#test/support/lab/lab.ts";
+import { join } from "node:path";
+import type { Lab, Place, StartOptions } from "#test/support/lab/lab.ts";
 import { LONG_WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { ROOT } from "#test/unit/cli/support/command.ts";
 import { CACHE, TOOLS } from "./tools.ts";
@@ -19,7 +19,7 @@ export interface Sources {
  */
 export async function createSources(lab: Lab): Promise<Sources> {
   const clone = join(lab.dir, "a clone");
-  mkdirSync(join(clone, "node_modules/.bin"), { recursive: true });
+  mkdirSync(join(clone, "node_modules"), { recursive: true });
   const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as object;
   writeFileSync(join(clone, "package.json"), JSON.stringify({ ...manifest, scripts: {} }));
   // The build comes last, because it is only used if no source file is newer.
@@ -28,7 +28,6 @@ export async function createSources(lab: Lab): Promise<Sources> {
   for (const name of readdirSync(join(ROOT, "node_modules")))
     if (!name.startsWith("."))
       symlinkSync(join(ROOT, "node_modules", name), join(clone, "node_modules", name));
-  symlinkSync(process.execPath, join(clone, "node_modules/.bin/node"));
   await lab.ok("npm", ["pack", clone, "--pack-destination", lab.dir]);
   const [packed = ""] = globSync(join(lab.dir, "*.tgz"));
   return { clone, packed, registry: await lab.ok("npm", ["config", "get", "registry", "--silent"]) };
@@ -53,22 +52,17 @@ export class Project {
     writeFileSync(join(this.dir, file), text);
   }
 
-  /** Runs a command in the project's folder, with `node` as the first Node on the PATH. */
-  run(node: string, command: string, ...args: readonly string[]): Promise<Finished> {
-    return this.#lab.run(command, args, this.#getOptions(node));
+  /** Runs a command in the project's folder, which must succeed. @returns its output. */
+  ok(command: string, ...args: readonly string[]): Promise<string> {
+    return this.#lab.ok(command, args, this.#getOptions());
   }
 
-  /** Like `run`, for a command that must succeed. @returns its output. */
-  ok(node: string, command: string, ...args: readonly string[]): Promise<string> {
-    return this.#lab.ok(command, args, this.#getOptions(node));
-  }
-
-  #getOptions(node: string): StartOptions {
+  #getOptions(): StartOptions {
     const place: Place = {
       wrap: (command, args) => ["sh", ["-c", 'cd "$0" && exec "$@"', this.dir, command, ...args]],
     };
     const env = {
-      PATH: [join(TOOLS, ".bin"), dirname(node), process.env["PATH"]].join(":"),
+      PATH: [join(TOOLS, ".bin"), process.env["PATH"]].join(":"),
       NO_COLOR: "1",
       npm_config_audit: "false",
       npm_config_prefer_offline: "true",

@@ -2,15 +2,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { QUORATE, run } from "#test/unit/cli/support/command.ts";
-
-const { isSupported } = createRequire(import.meta.url)("#scripts/setup/choose-node.cjs") as {
-  isSupported: (version: string) => boolean;
-};
 
 const TELL = "process.stdout.write(JSON.stringify(process.argv.slice(2) as string[])); process.exitCode = 3;";
 
@@ -85,44 +80,25 @@ test("bin/quorate runs the build in a package, which has no sources", async () =
 
 test("bin/quorate prefers the installation's own Node to the system's", async () => {
   write("node_modules/.bin/node", "#!/bin/sh\necho own\n");
-  expect(await run(launcher, [], withSystemNode("18.20.4"))).toMatchObject({ stdout: "own\n" });
-});
-
-test("bin/quorate uses the Node that startCluster offers, unless that one is too old", async () => {
-  write("dist/main.js", 'process.stdout.write(process.env.QUORATE_NODE ?? "offered")');
-  const offered = { ...withSystemNode("18.20.4").env, QUORATE_NODE: process.execPath };
-  expect(await run(launcher, [], { env: offered })).toMatchObject({ stdout: "offered" });
-  write("old", "#!/bin/sh\necho v20.19.0\n");
-  const old = { ...withSystemNode("26.0.0").env, QUORATE_NODE: join(folder, "old") };
-  expect(await run(launcher, [], { env: old })).toMatchObject({ stdout: "system\n" });
+  expect(await run(launcher, [], withSystemNode("25.9.0"))).toMatchObject({ stdout: "own\n" });
 });
 
 test.each(["26.0.0", "26.10.0", "27.1.0", "100.0.0"])(
-  "bin/quorate and the setup use a system's Node %s",
+  "bin/quorate uses a system's Node %s",
   async (version) => {
     expect(await run(launcher, [], withSystemNode(version))).toMatchObject({ code: 0, stdout: "system\n" });
-    expect(isSupported(version)).toBe(true);
   },
 );
 
 test.each(["8.17.0", "18.20.4", "20.19.0", "22.22.1", "24.10.0", "25.9.0"])(
-  "bin/quorate and the setup reject a system's Node %s",
+  "bin/quorate rejects a system's Node %s",
   async (version) => {
     expect(await run(launcher, [], withSystemNode(version))).toMatchObject({
       code: 1,
       stderr: `quorate needs Node 26 or newer, and found v${version}: install a newer Node, or use quorate's .deb or archive, which include one\n`,
     });
-    expect(isSupported(version)).toBe(false);
   },
 );
-
-test("bin/quorate in a clone rejects a Node that is too old for the setup", async () => {
-  write("scripts/setup/set-up.cjs", "");
-  expect(await run(launcher, [], withSystemNode("16.20.2"))).toMatchObject({
-    code: 1,
-    stderr: expect.stringMatching(/^quorate needs Node 18 or newer .* found v16.20.2: .*\n$/),
-  });
-});
 
 test("bin/quorate says in one line that there is no Node", async () => {
   mkdirSync(join(folder, "path"));
