@@ -8,13 +8,13 @@ import { ROOT } from "#test/unit/cli/support/command.ts";
 
 const MANIFEST = JSON.stringify({
   dependencies: {
-    "@types/jest": "30.0.0",
+    "@types/jest": "30.0.1",
     "@yarnpkg/cli-dist": "4.19.0",
     bun: "1.5.0",
     etcd3: "1.1.2",
     jest: "30.5.2",
-    pnpm: "12.31.0",
-    "ts-jest": "29.4.15",
+    pnpm: "12.32.0",
+    "ts-jest": "29.4.16",
     // ts-jest needs the compiler's API, which TypeScript 7 does not have.
     typescript: "6.0.3",
   },
