@@ -40,6 +40,10 @@ import {
 const http1 = ({ tlsPort }: Victim): Port => ({ tlsPort, protocol: "http/1.1" });
 const http2 = ({ tlsPort }: Victim): Port => ({ tlsPort, protocol: "h2" });
 
+const ONE_BYTE_CHUNK = "1\r\na\r\n";
+const formatChunkedHead = (target: string): string =>
+  `GET ${target} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n`;
+
 export const SERVICE_ATTACKS: Attacks = {
   "duplicate-member-id": {
     target: "service",
@@ -87,6 +91,37 @@ export const SERVICE_ATTACKS: Attacks = {
   "service-pipelined-metrics": {
     target: "service",
     start: (victim) => pipeline(http1(victim), "GET /metrics"),
+  },
+  "pipelining-beyond-the-limit": {
+    target: "default-service",
+    start({ port }) {
+      const request = "GET / HTTP/1.1\r\nHost: x\r\n\r\n";
+      // Only a connection's first bytes wait for a turn, so the flood follows the first response.
+      holdConnections(port, 100, (socket) => {
+        socket.once("data", () => socket.write(request.repeat(2400))).write(request);
+      });
+    },
+  },
+  "chunks-after-the-response": {
+    target: "default-service",
+    start({ port }) {
+      const chunks = Buffer.from(ONE_BYTE_CHUNK.repeat(350_000));
+      holdConnections(port, 20, (socket) => {
+        socket.once("data", () => socket.end(chunks)).write(formatChunkedHead("/health"));
+      });
+    },
+  },
+  "chunks-in-separate-packets": {
+    target: "default-service",
+    async start({ port }) {
+      // A long poll never reads its body.
+      const head = formatChunkedHead(`/${await createToken(port, 3)}?wait=true`);
+      holdConnections(port, 100, (socket) => {
+        const timer = setInterval(() => socket.write(ONE_BYTE_CHUNK), 1);
+        socket.on("close", () => clearInterval(timer));
+        socket.setNoDelay().resume().write(head);
+      });
+    },
   },
   "large-dns-answers": {
     target: "service",
