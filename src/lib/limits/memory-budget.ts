@@ -334,7 +334,7 @@ export class BudgetAccount {
   }
 
   get trafficBytes(): number {
-    return getTransferredBytes(this.socket) - this.#earlierTrafficBytes;
+    return this.#getTransferredBytes() - this.#earlierTrafficBytes;
   }
 
   get chargedBytes(): number {
@@ -372,7 +372,7 @@ export class BudgetAccount {
    */
   renew(ip = this.ip): void {
     if (ip !== this.ip && this.ip !== this.socket.remoteAddress)
-      this.#earlierTrafficBytes = getTransferredBytes(this.socket);
+      this.#earlierTrafficBytes = this.#getTransferredBytes();
     this.ip = ip;
     this.renewedAt = performance.now();
     this.budget.update(this, true);
@@ -428,13 +428,18 @@ export class BudgetAccount {
    */
   countIdleSweep(debtShare: number): number {
     if (this.bytes >= SMALL_BYTES) {
-      const transferred = getTransferredBytes(this.socket);
+      const transferred = this.#getTransferredBytes();
       const progressBytes = Math.max(PROGRESS_BYTES, this.bytes * debtShare);
       if (transferred - this.#transferredBytes < progressBytes) return ++this.#idleSweeps;
       this.#transferredBytes = transferred;
     }
     this.#idleSweeps = 0;
     return 0;
+  }
+
+  /** Measures the connection's progress where bytes enter and leave the process. */
+  #getTransferredBytes(): number {
+    return this.socket.bytesRead + getSentBytes(this.#tcpSocket);
   }
 
   #set(read: () => number, bytes: number): void {
@@ -450,16 +455,14 @@ export class BudgetAccount {
  * link. These fields are libuv's counters, and a test fails if Node removes them.
  */
 interface SocketInternals {
-  /** The TCP socket under a TLS socket. */
-  readonly _parent?: SocketInternals | null;
   readonly _handle?: { readonly bytesWritten: number; readonly writeQueueSize: number } | null;
 }
 
 /**
- * Measures a connection's progress where bytes enter and leave the process: the bytes received, plus the bytes that the
- * operating system has accepted for sending.
+ * Returns the bytes that the operating system has accepted for sending.
+ * @param tcpSocket With TLS, this is the socket under the TLS socket.
  */
-export function getTransferredBytes(socket: Socket & SocketInternals): number {
-  const handle = (socket._parent ?? socket)._handle;
-  return socket.bytesRead + (handle ? handle.bytesWritten - handle.writeQueueSize : 0);
+export function getSentBytes(tcpSocket: Socket & SocketInternals): number {
+  const handle = tcpSocket._handle;
+  return handle ? handle.bytesWritten - handle.writeQueueSize : 0;
 }

@@ -3,7 +3,7 @@
  * into objects of up to 45 times their size, and keeps those until the connection closes. Node has no option to limit that.
  */
 import type { Socket } from "node:net";
-import { getBudgetAccount, getTransferredBytes } from "#lib/limits/memory-budget.ts";
+import { getBudgetAccount, getSentBytes } from "#lib/limits/memory-budget.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
 
 const DECODED_FACTOR = 48;
@@ -42,8 +42,7 @@ export function chargeHello(raw: Socket): void {
   let decodedBytes: number | undefined;
   const measure = (): number => {
     if (decodedBytes !== undefined) return decodedBytes;
-    const sentBytes = getTransferredBytes(raw) - raw.bytesRead;
-    if (sentBytes <= RETRY_REQUEST_BYTES_MAX) return DECODED_BYTES_MAX;
+    if (getSentBytes(raw) <= RETRY_REQUEST_BYTES_MAX) return DECODED_BYTES_MAX;
     decodedBytes = Math.max(0, raw.bytesRead - ORDINARY_HELLO_BYTES) * DECODED_FACTOR;
     return decodedBytes;
   };

@@ -2,7 +2,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import * as tls from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { getTransferredBytes } from "#lib/limits/memory-budget.ts";
+import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 
 const MB = 1_000_000;
 /** A pre-shared key needs no certificate. */
@@ -15,6 +16,7 @@ test.each(["TCP", "TLS"])("progress within one large write is visible over %s", 
     protocol === "TCP"
       ? createServer(resolve)
       : tls.createServer({ ...PSK, pskCallback: () => psk }, resolve);
+  const accepted = once(server, "connection");
   await once(server.listen(0, "127.0.0.1"), "listening");
   const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
   const client =
@@ -32,8 +34,11 @@ test.each(["TCP", "TLS"])("progress within one large write is visible over %s", 
     client.destroy();
     server.close();
   });
+  const [tcpSocket] = (await accepted) as [Socket];
+  const account = new MemoryBudget(KEYSPACE_LIMITS, silentLogger).open(tcpSocket);
+  account.attach(socket);
   socket.write(Buffer.alloc(64 * MB));
   while (client.bytesRead < 10 * MB) await once(client, "data");
-  expect(getTransferredBytes(socket)).toBeGreaterThanOrEqual(10 * MB);
-  expect(getTransferredBytes(socket)).toBeLessThan(64 * MB);
+  expect(account.trafficBytes).toBeGreaterThanOrEqual(10 * MB);
+  expect(account.trafficBytes).toBeLessThan(64 * MB);
 });
