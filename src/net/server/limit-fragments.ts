@@ -1,7 +1,7 @@
 /**
- * Protects a server from bodies that come in thousands of chunks. Node's parser calls into
- * JavaScript for each fragment and cannot be interrupted, so such bodies would block the event loop for seconds. Each
- * fragment also takes far more memory than its bytes, until a handler reads it.
+ * Protects a server from bodies that come in thousands of fragments. Each fragment takes far more memory than its bytes,
+ * until a handler reads it. Node 26.15 joins the chunks of one read, so there a fragment takes a packet of its own.
+ * Node 26.10 calls into JavaScript for each chunk and cannot be interrupted, so such a body also blocks its event loop.
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -39,27 +39,26 @@ const buckets = new WeakMap<Socket, TokenBucket>();
 /**
  * Counts the fragments that the parser pushes into `body`, whether or not a handler reads them.
  *
- * Node internals: `push` and `_dump`. No public event reports the fragments of an unread body.
- * Measured on Node 26.10: a body of 350,000 one-byte chunks costs 28 ms of CPU instead of 547. Node 26.15 joins the
- * chunks of one read, so there a fragment takes a packet of its own.
- * `test/unit/discovery/http/floods.test.ts` fails if they change.
+ * Node internal: the parser delivers each fragment through the request's `push`. No public event reports the fragments
+ * of an unread body. `test/unit/discovery/http/floods.test.ts` fails if that changes.
  */
 export function limitFragments(body: IncomingMessage, outgoing: ServerResponse, limit: FragmentLimit): void {
   const { socket } = body;
   const push = createChargedPush(body, outgoing);
   let fragments = 0;
   let isCut = false;
-  Object.assign(body, {
-    push(chunk: Buffer | null): boolean {
-      if (!isCut && chunk !== null && chunk.length >= limit.freeBytes) return push(chunk);
-      if (isCut) return true;
-      isCut = ++fragments > FREE_FRAGMENTS && !countFragment(socket, limit);
-      if (!isCut) return push(chunk);
-      socket.destroy();
-      return true;
-    },
-    // node:http discards an unread body with this method. Its own version bypasses `push`.
-    _dump: () => body.removeAllListeners("data").resume(),
+  body.push = (chunk: Buffer | null): boolean => {
+    if (!isCut && chunk !== null && chunk.length >= limit.freeBytes) return push(chunk);
+    if (isCut) return true;
+    isCut = ++fragments > FREE_FRAGMENTS && !countFragment(socket, limit);
+    if (!isCut) return push(chunk);
+    socket.destroy();
+    return true;
+  };
+  // When the response ends, Node discards the rest of a body that nobody reads, and we could not count its fragments.
+  // So we discard it first, by reading it.
+  outgoing.prependOnceListener("finish", () => {
+    if (!body.complete && body.readableFlowing !== true) body.removeAllListeners("data").resume();
   });
 }
 

@@ -13,6 +13,10 @@ import { getHeaderListBytes, ORDINARY_HEAD_BYTES } from "./header-size.ts";
  */
 const PENDING_REQUESTS_MAX = 32;
 
+const [NODE_MAJOR = 0, NODE_MINOR = 0, NODE_PATCH = 0] = process.versions.node.split(".").map(Number);
+/** Node 26.15.1 stops parsing when the socket is destroyed, and 26.10 does not. The releases between count as earlier. */
+const DESTROY_STOPS_PARSER = NODE_MAJOR > 26 || NODE_MINOR > 15 || (NODE_MINOR === 15 && NODE_PATCH >= 1);
+
 class PendingRequests {
   count = 0;
   readonly onResponseClosed = (): void => {
@@ -30,7 +34,7 @@ export function admitPipelined(socket: Socket, outgoing: ServerResponse): boolea
     pendingBySocket.set(socket, requests);
   }
   if (requests.count === PENDING_REQUESTS_MAX) {
-    stopParser(socket);
+    if (!DESTROY_STOPS_PARSER) stopParser(socket);
     socket.destroy();
     return false;
   }
@@ -40,8 +44,8 @@ export function admitPipelined(socket: Socket, outgoing: ServerResponse): boolea
 }
 
 /**
- * Node internal: makes the parser fail at the next request. Destroying the socket does not stop it from building
- * thousands more from the current chunk. Measured on Node 26: 2,400 pipelined requests cost 2 ms of CPU instead of 77.
+ * Node internal: makes the parser fail at the next request. An earlier Node would otherwise build thousands more from
+ * the current chunk, outside any lane, and has no public way to stop that. Under such a Node,
  * `test/unit/discovery/http/floods.test.ts` fails if this stops working.
  */
 function stopParser({ parser }: Socket & { readonly parser?: { onIncoming: () => number } | null }): void {

@@ -30,6 +30,15 @@ test("the chunk limit accepts a few hundred chunks, and still applies after the 
   await expect(wire.waitFor(/404 Not Found/)).rejects.toThrow("closed");
 });
 
+test("a large body that no handler reads does not hold up the next request", async () => {
+  const wire = await (await openServer()).connect();
+  wire.write(chunked("GET /health"));
+  await wire.waitFor(/OK$/);
+  wire.write(`40000\r\n${"a".repeat(0x40000)}\r\n${LAST_CHUNK}${chunked("GET /nothing")}`);
+  expect(await wire.waitFor(/404 Not Found/)).toBeDefined();
+});
+
+// The latest Node does this by itself, so only an earlier one tests `stopParser`.
 test.each(["Accept: */*", "Expect: other"])("parsing stops at the pipelining limit (%s)", async (header) => {
   const wire = await (await openServer()).connect();
   let requests = 0;

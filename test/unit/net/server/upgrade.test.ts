@@ -30,8 +30,9 @@ async function exchange(text: string): Promise<string> {
     webSockets: true,
     onRequest(incoming, outgoing) {
       const upgrade = incoming.url === "/taken" ? takeUpgrade(incoming, outgoing) : undefined;
-      if (upgrade !== undefined) upgrade.socket.end(`taken with ${upgrade.head.toString()}`);
-      else if (incoming.url !== "/never") outgoing.end(`served ${incoming.url}`);
+      // After a takeover, this response must no longer reach the connection.
+      if (incoming.url !== "/never") outgoing.end(`served ${incoming.url}`);
+      upgrade?.socket.end(`taken with ${upgrade.head.toString()}`);
     },
     onHttp2: undefined,
     onRejected: () => undefined,
