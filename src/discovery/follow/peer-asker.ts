@@ -1,14 +1,18 @@
-/** Asks one token's peer URLs for their members and versions, as far as its permit allows. */
+/** Asks one token's members at their peer and client ports, as far as its permit allows. */
 import { isIP } from "node:net";
 import type { SecureContext } from "node:tls";
+import type { CallOptions } from "#etcd-api/client/call-once.ts";
 import type { PeerAnswer } from "#etcd-api/peers/choose-cluster.ts";
 import { getMembers, getVersion } from "#etcd-api/peers/peer-requests.ts";
-import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
-import { type AddressResolver, resolveWithSystem } from "#lib/resolver.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
-import { type MemberRequestOptions, PeerUnreachableError } from "#net/client/http-client.ts";
+import { PeerUnreachableError } from "#net/client/http-client.ts";
 import type { Permit } from "../access/follow-policy.ts";
+import type { ClientAnswer } from "../rules/follow/look.ts";
+import { askClientPort, checkVersion } from "./client-port.ts";
+import { isRefusal } from "./connect-failure.ts";
+import { NameCache } from "./name-cache.ts";
 
 /** The limit for each of connecting, the TLS handshake and the whole response. */
 const TIMEOUT_MS = 2000;
@@ -16,28 +20,31 @@ const TIMEOUT_MS = 2000;
 const ANSWER_BYTES_MAX = 64 * 1024;
 /** The alerts with which Go and OpenSSL turn away a client without a certificate. */
 const DEMANDS_CERTIFICATE = /^remote error: tls: (?:certificate required|bad certificate|handshake failure)$/;
-/** These say nothing about the peer. */
-const OWN_FAILURES = new Set(["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM"]);
-const VERSION = /^\d[\w.+-]{0,31}$/;
 
 /** Shared, because building a context costs more than a handshake. */
 let secureContext: SecureContext | undefined;
+/** Shared, because the system's resolver is. */
+let names: NameCache | undefined;
 
 export class PeerAsker {
   readonly answers: PeerAnswer[] = [];
-  /** The addresses that have demanded a certificate. */
+  /** The peer addresses that have demanded a certificate. */
   readonly locked: string[] = [];
+  /** The peer addresses that have refused the connection. */
+  readonly refused: string[] = [];
+  /** The peer addresses that are forbidden, or whose name has no known and allowed address. Only the latter are in `answers`. */
+  readonly unasked: string[] = [];
   readonly versions = new Map<string, string>();
   readonly #permit: Permit;
-  readonly #options: MemberRequestOptions;
+  readonly #signal: AbortSignal;
   readonly #countRequests: (change: 1 | -1) => void;
   readonly #asked = new Set<string>();
 
   /** @param countRequests Called when a request begins, and when it ends. */
   constructor(permit: Permit, signal: AbortSignal, countRequests: (change: 1 | -1) => void) {
     this.#permit = permit;
+    this.#signal = signal;
     this.#countRequests = countRequests;
-    this.#options = { timeoutMs: TIMEOUT_MS, signal, resolver: restrictResolver(permit), tls: getTlsOptions };
   }
 
   /**
@@ -45,10 +52,11 @@ export class PeerAsker {
    * @throws EnvironmentError if this machine cannot open a connection at all.
    */
   async askForMembers(addresses: readonly string[]): Promise<void> {
-    const urls = [...new Set(addresses)].filter(
-      (url) => !this.#asked.has(url) && isAllowed(this.#permit, url),
-    );
-    for (const url of urls) this.#asked.add(url);
+    const urls: string[] = [];
+    for (const url of new Set(addresses).difference(this.#asked)) {
+      this.#asked.add(url);
+      (isAllowed(this.#permit, url) ? urls : this.unasked).push(url);
+    }
     this.answers.push(...(await Promise.all(urls.map((url) => this.#ask(url)))));
   }
 
@@ -57,45 +65,73 @@ export class PeerAsker {
     const asked = addresses
       .filter((url) => this.#asked.has(url))
       .map(async (url) => {
-        const version = await this.#count(getVersion(url, this.#options)).catch(() => undefined);
-        if (version !== undefined && VERSION.test(version.server)) this.versions.set(url, version.server);
+        const answer = await this.#request(url, (options) => getVersion(url, options)).catch(() => undefined);
+        const version = checkVersion(answer?.server ?? "");
+        if (version !== undefined) this.versions.set(url, version);
       });
     await Promise.all(asked);
   }
 
+  /**
+   * Calls Status, or the health check if Status wants a user.
+   * @param wantsUser Skips Status, because etcd counts each refusal as a failed request.
+   * @throws EnvironmentError if this machine cannot open a connection at all.
+   */
+  async askClientPort(url: string, wantsUser: boolean): Promise<ClientAnswer> {
+    const target = parseDialTarget(url);
+    if (target === undefined) return { type: "unclear" };
+    const answer = await this.#request(url, (options) => askClientPort(target, wantsUser, options));
+    return answer ?? { type: "unclear" };
+  }
+
+  /** Returns a name's addresses in their shortest form, allowed or not. Undefined if the name is forbidden or has none yet. */
+  lookUp(name: string): Promise<readonly string[] | undefined> {
+    const lower = name.toLowerCase();
+    if (!this.#permit.allowsName(lower)) return Promise.resolve(undefined);
+    names ??= new NameCache();
+    return names.lookUp(lower);
+  }
+
   async #ask(url: string): Promise<PeerAnswer> {
     try {
-      return { url, cluster: await this.#count(getMembers(url, this.#options, ANSWER_BYTES_MAX)) };
+      const cluster = await this.#request(url, (options) => getMembers(url, options, ANSWER_BYTES_MAX));
+      if (cluster !== undefined) return { url, cluster };
+      this.unasked.push(url);
+      return { url, failure: `${url} has no address that the service may ask` };
     } catch (error) {
-      if (!(error instanceof EnvironmentError) || OWN_FAILURES.has(getErrorCode(error.cause))) throw error;
+      if (!(error instanceof EnvironmentError)) throw error;
+      if (isRefusal(error.cause)) this.refused.push(url);
       if (error instanceof PeerUnreachableError && DEMANDS_CERTIFICATE.test(error.reason))
         this.locked.push(url);
       return { url, failure: error.message };
     }
   }
 
-  #count<T>(request: Promise<T>): Promise<T> {
+  /**
+   * The way to every connection. The socket gets exactly the addresses that were checked, so a name cannot change in between.
+   * Returns undefined if the URL has no allowed address.
+   */
+  async #request<T>(url: string, send: (options: CallOptions) => Promise<T>): Promise<T | undefined> {
+    const host = parseDialTarget(url)?.host;
+    if (!host) return undefined;
     this.#countRequests(1);
-    return request.finally(() => this.#countRequests(-1));
+    try {
+      const found = isIP(host) === 0 ? await this.lookUp(host) : [host];
+      const allowed = found?.filter((address) => this.#permit.allowsAddress(address)) ?? [];
+      if (allowed.length === 0) return undefined;
+      const resolver = { addresses: () => Promise.resolve(allowed) };
+      return await send({ timeoutMs: TIMEOUT_MS, signal: this.#signal, resolver, tls: getTlsOptions });
+    } finally {
+      this.#countRequests(-1);
+    }
   }
 }
 
-/** A host name passes for now, because a socket only resolves it when it connects. */
+/** A host name passes for now, because its addresses are only checked before each request. */
 export function isAllowed(permit: Permit, url: string): boolean {
   const host = parseDialTarget(url)?.host;
   if (host === undefined) return false;
   return isIP(host) === 0 ? permit.allowsName(host) : permit.allowsAddress(host);
-}
-
-/** The socket connects to exactly the addresses that were checked, so a name cannot change in between. */
-function restrictResolver(permit: Permit): AddressResolver {
-  return {
-    async addresses(host) {
-      const allowed = (await resolveWithSystem(host)).filter((address) => permit.allowsAddress(address));
-      if (allowed.length === 0) throw new Error(`${host} has no address that the service may ask`);
-      return allowed;
-    },
-  };
 }
 
 /** The certificate is not verified, because the service sends no secret, and clients verify the members themselves. */
