@@ -201,8 +201,8 @@ export const STATUS_OBSERVED_MEMBER = defineObject<status.StatusObservedMember>(
   ),
   role: describe(defineChoice(["member", "learner"]), "a learner does not vote, and gets no client record"),
   condition: describe(
-    defineChoice(["answers", "down", "stranger", "unstarted", "absent", "unknown"]),
-    "how it is. `stranger` means that another cluster answers at its address, and `absent` that a DNS token lists it although its cluster does not",
+    defineChoice(["answers", "failing", "down", "stranger", "unstarted", "absent", "unknown"]),
+    "how it is. `failing` means that it runs but does not serve clients, `stranger` that another cluster answers at its address, and `absent` that a DNS token lists it although its cluster does not",
   ),
   version: describeOptional(TEXT, "its version of etcd"),
 });

@@ -71,7 +71,8 @@ export interface StatusSigned {
 }
 
 export type ObservedState = "healthy" | "degraded" | "silent" | "superseded" | "unobserved";
-export type ObservedCondition = "answers" | "down" | "stranger" | "unstarted" | "absent" | "unknown";
+export type ObservedCondition =
+  "answers" | "failing" | "down" | "stranger" | "unstarted" | "absent" | "unknown";
 
 export interface StatusObservedMember {
   readonly id?: string | undefined;

@@ -8,7 +8,13 @@
 import { DNS_TOKEN_TTL_SECONDS, EXPIRING_TXT } from "#discovery-api/messages/protocol.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { Scheme } from "../rules/cluster.ts";
-import { type ClientTarget, findServerScheme, listClientTargets } from "../rules/dns/client-targets.ts";
+import {
+  type ClientTarget,
+  findServerScheme,
+  listClientTargets,
+  selectSharedEndpoints,
+  sortObservedTargets,
+} from "../rules/dns/client-targets.ts";
 import type { ClientName, PublishedCluster, RRset, Srv } from "../rules/dns/dns-records.ts";
 import { CLIENT_LABEL, DOMAIN_LENGTH_MAX, isHostLabel } from "../rules/dns/domain-name.ts";
 import { type Endpoint, parseEndpoints } from "../rules/dns/endpoint.ts";
@@ -55,6 +61,8 @@ interface Client {
   readonly hasOwnName: boolean;
   readonly endpoints: readonly Endpoint[];
   readonly isHealthy: boolean;
+  /** False if it only keeps its host name. */
+  readonly isOffered: boolean;
 }
 
 /** Returns the names that exist even before they have records, so that an early query never gets NXDOMAIN. */
@@ -125,8 +133,8 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
     addSrv(services, "_etcd-server", peers, hostName);
     if (isName(hostName)) addresses.push(...buildAddressSets(hostName, ttl, own));
   }
-  for (const { hostName, hasOwnName, endpoints, isHealthy } of clients) {
-    addSrv(isHealthy ? services : fallback, "_etcd-client", endpoints, hostName);
+  for (const { hostName, hasOwnName, endpoints, isHealthy, isOffered } of clients) {
+    if (isOffered) addSrv(isHealthy ? services : fallback, "_etcd-client", endpoints, hostName);
     if (hasOwnName && isName(hostName))
       addresses.push(...buildAddressSets(hostName, clientTtl, listAddresses(endpoints)));
   }
@@ -142,7 +150,7 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
       data: [...set.values()],
     });
   }
-  const shared = chooseClientName(servers, clients, site);
+  const shared = chooseClientName(cluster, servers, clients, site);
   if (shared.problem === undefined)
     addresses.push(...buildAddressSets(shared.name, Math.min(ttl, CLIENT_TTL_SECONDS), shared.addresses));
   return [summary, ...srv, ...addresses];
@@ -151,7 +159,7 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
 /** Returns what `client.DOMAIN` stands for at a site, or why it is not published. */
 export function findClientName(cluster: PublishedCluster, site: Site): ClientName {
   const servers = listServers(cluster, site);
-  return chooseClientName(servers, listClients(cluster, servers, site), site);
+  return chooseClientName(cluster, servers, listClients(cluster, servers, site), site);
 }
 
 /** Returns no member if none has a peer URL that DNS can express. */
@@ -169,59 +177,73 @@ function listServers(cluster: PublishedCluster, site: Site): readonly Server[] {
 /** A member that has other addresses than its server's name gets a name of its own, so that the server's never changes. */
 function listClients(cluster: PublishedCluster, servers: readonly Server[], site: Site): readonly Client[] {
   const byMember = new Map(servers.map((server) => [server.member, server]));
-  let used: Set<string> | undefined;
   const unhealthy = new Set(cluster.unhealthyIds);
-  const toClient = ({ id, listed, endpoints }: ClientTarget): Client | undefined => {
+  /** The addresses of each host name so far. */
+  let used: Map<string, string> | undefined;
+  const clients: Client[] = [];
+  const add = ({ id, listed, endpoints, hasAddressName }: ClientTarget, isOffered: boolean): void => {
     const server = listed && byMember.get(listed);
-    const isHealthy = !unhealthy.has(id);
-    if (server !== undefined && server.addresses.join() === listAddresses(endpoints).join())
-      return { hostName: server.hostName, hasOwnName: false, endpoints, isHealthy };
-    used ??= new Set(servers.map(({ hostName }) => hostName.toLowerCase()));
-    const names = [...(server === undefined ? [`${id}.${site.origin}`] : []), formatClientHostName(id, site)];
-    const hostName = names.find((name) => !used?.has(name));
-    if (hostName === undefined) return undefined;
-    used.add(hostName);
-    return { hostName, hasOwnName: true, endpoints, isHealthy };
+    const addresses = listAddresses(endpoints).join();
+    const common = { endpoints, isHealthy: !unhealthy.has(id), isOffered };
+    if (server !== undefined && server.addresses.join() === addresses)
+      return void clients.push({ hostName: server.hostName, hasOwnName: false, ...common });
+    used ??= new Map(servers.map((it) => [it.hostName.toLowerCase(), it.addresses.join()]));
+    const labels = [
+      ...(hasAddressName ? listAddresses(endpoints).slice(0, 1).map(toAddressLabel) : []),
+      ...(server === undefined ? [id] : []),
+    ];
+    const names = [...labels.map((label) => `${label}.${site.origin}`), formatClientHostName(id, site)];
+    // Members on one machine share its name, and a listed member may be called `ip-10-9-0-21` too.
+    const hostName = names.find(
+      (name) => !site.taken.has(name) && (used?.get(name) ?? addresses) === addresses,
+    );
+    if (hostName === undefined) return;
+    clients.push({ hostName, hasOwnName: !used.has(hostName), ...common });
+    used.set(hostName, addresses);
   };
-  return listClientTargets(cluster, site.clientPort)
-    .map(toClient)
-    .filter((client) => client !== undefined);
+  const { published, otherScheme, resting } =
+    cluster.clients === undefined
+      ? { published: listClientTargets(cluster, site.clientPort), otherScheme: [], resting: [] }
+      : sortObservedTargets(cluster, site.clientPort);
+  for (const target of published) add(target, true);
+  for (const target of [...otherScheme, ...resting]) add(target, false);
+  return clients;
+}
+
+/** A member's replacement on the same machine has another ID, but keeps this label. A label cannot end with a hyphen. */
+function toAddressLabel(address: string): string {
+  return `ip-${address.replace(/:$/, ":0").replaceAll(/[.:]/g, "-")}`;
 }
 
 /**
- * Collects the addresses behind the client records under one name. A program adds one scheme and one port to that name, so
- * all members must share them. The name is below the domain, because addresses at the domain itself would let a nested
- * domain capture a member's name.
+ * Collects the addresses behind the client records under one name. The name is below the domain, because addresses at the
+ * domain itself would let a nested domain capture a member's name.
  */
 function chooseClientName(
+  cluster: PublishedCluster,
   servers: readonly Server[],
   clients: readonly Client[],
   { origin, taken }: Site,
 ): ClientName {
   const name = `${CLIENT_LABEL}.${origin}`;
-  const endpoints = listEndpoints(clients);
-  const [first] = endpoints;
+  const offered = clients.filter(({ isOffered, endpoints }) => isOffered && endpoints.length > 0);
+  const [first] = offered[0]?.endpoints ?? [];
   if (first === undefined) return { problem: "no member is published yet" };
   if (!isName(name) || taken.has(name))
     return { problem: `${name} is too long, or belongs to a name server or zone` };
   if (servers.some(({ hostName }) => hostName.length === name.length && hostName.toLowerCase() === name))
     return { problem: `${name} is the host name of a member` };
-  const named = endpoints.find(({ isAddress }) => !isAddress);
-  if (named !== undefined)
-    return { problem: `a member has the host name ${named.host} instead of an IP address` };
-  const { scheme, port } = first;
-  if (endpoints.some((each) => each.scheme !== scheme || each.port !== port))
-    return { problem: "the members do not all have the same client port and scheme" };
-  const healthy = listEndpoints(clients.filter(({ isHealthy }) => isHealthy));
-  const addresses = listAddresses(healthy.length > 0 ? healthy : endpoints);
-  return { name, addresses, url: `${scheme}://${name}:${port}` };
-}
-
-/** `flatMap` would take several times as long, for each cluster of a zone transfer. */
-function listEndpoints(clients: readonly Client[]): readonly Endpoint[] {
-  const all: Endpoint[] = [];
-  for (const { endpoints } of clients) all.push(...endpoints);
-  return all;
+  const shared = selectSharedEndpoints(offered, cluster.port);
+  const [chosen] = shared;
+  if (chosen === undefined)
+    return offered.some(({ endpoints }) => endpoints.some(({ isAddress }) => isAddress))
+      ? { problem: "the members do not all have the same client port and scheme" }
+      : { problem: `a member has the host name ${first.host} instead of an IP address` };
+  const healthy = shared.filter((it) =>
+    offered.some(({ isHealthy, endpoints }) => isHealthy && endpoints.includes(it)),
+  );
+  const addresses = listAddresses(healthy.length > 0 ? healthy : shared);
+  return { name, addresses, url: `${chosen.scheme}://${name}:${chosen.port}` };
 }
 
 function chooseTtl({ kind, isComplete }: PublishedCluster): number {

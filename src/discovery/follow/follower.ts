@@ -270,7 +270,11 @@ export class Follower {
       areVersionsDue ||
       watch.memory?.silentSince.has(url) === true ||
       cluster.observation?.reached.includes(url) !== true;
-    const look = await lookAtCluster(cluster, { asker, founded: this.#founded, needsVersion }, systemNow);
+    const tools = { asker, founded: this.#founded, needsVersion, memory: watch.memory };
+    const look = await lookAtCluster(cluster, tools, {
+      now: systemNow,
+      clientPort: discovery.rules.clientPort,
+    });
     if (look === undefined || this.#stopping.signal.aborted) return undefined;
     const result = await discovery.following.recordLook(cluster, look, watch.memory);
     if (areVersionsDue && result.outcome === "seen") watch.versionsAt = performance.now();

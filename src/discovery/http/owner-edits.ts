@@ -3,7 +3,6 @@ import * as v from "valibot";
 import type { SettingsChange } from "#discovery-api/messages/token-status.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { requireUnsigned } from "../rules/edit-token.ts";
-import { findForgettingWarnings } from "../rules/follow/follow-warnings.ts";
 import { rejectMissingToken } from "../rules/token-state.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import type { HttpContext, HttpServices } from "./context.ts";
@@ -17,7 +16,7 @@ import {
 import { JSON_TYPE, NO_STORE } from "./responses.ts";
 
 /** The other settings are part of the names that running members and clients use. */
-const CHANGEABLE = ["client-port", "client-scheme", "follow"];
+const CHANGEABLE = ["client-port", "client-scheme", "client-host", "follow"];
 
 export const SETTINGS_PARAMETERS = v.strictObject(
   Object.fromEntries(Object.entries(SETTING_PARAMETERS).filter(([name]) => CHANGEABLE.includes(name))),
@@ -33,8 +32,7 @@ export async function setSettings(services: HttpServices, c: HttpContext): Promi
     throw new ParameterError("client-port", "the request changes nothing", `send ${CHANGEABLE.join(" or ")}`);
   const named = toSettings(parseParameters(SETTINGS_PARAMETERS, given), given);
   const { state, changes } = await discovery.edits.setSettings(cluster.token, named, caller);
-  const { rules } = discovery;
-  const warnings = [...findForgettingWarnings(rules, cluster, state), ...listTokenWarnings(rules, state)];
+  const warnings = listTokenWarnings(discovery.rules, state);
   const result: SettingsChange = { settings: changes, warnings };
   return respondToEdit(c, result);
 }

@@ -2,7 +2,6 @@
 
 import type { SettingChange } from "#discovery-api/messages/token-status.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { DnsCluster, OpenCluster } from "./cluster.ts";
 import { checkDomain, normalizeDomain } from "./dns/domain-name.ts";
 import { rejectRequest } from "./rejection.ts";
 import type { Rules } from "./rule-inputs.ts";
@@ -23,12 +22,6 @@ export function checkSettings({ allowedDomains }: Rules, given: TokenSettings): 
     srvName: srvName ? checkSrvName(srvName) : undefined,
     label: checkLabel(label),
   };
-}
-
-/** Gives a token other settings. Turning `follow` off also discards what the service has seen. */
-export function withSettings<C extends OpenCluster | DnsCluster>(cluster: C, settings: TokenSettings): C {
-  const isTurnedOff = settings.follow === false && cluster.settings.follow !== false;
-  return { ...cluster, settings, observation: isTurnedOff ? undefined : cluster.observation };
 }
 
 export function compareSettings(before: TokenSettings, after: TokenSettings): SettingChange[] {

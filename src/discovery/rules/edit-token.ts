@@ -1,6 +1,6 @@
 /** The edits that an open token and a DNS token share: their settings, and their owner key. Pure. */
 import type { SettingChange } from "#discovery-api/messages/token-status.ts";
-import { compareSettings, withSettings } from "./check-settings.ts";
+import { compareSettings } from "./check-settings.ts";
 import type { DnsCluster, OpenCluster, TokenCluster } from "./cluster.ts";
 import { rejectRequest } from "./rejection.ts";
 import type { TokenSettings } from "./settings.ts";
@@ -28,7 +28,7 @@ export function requireUnsigned(cluster: TokenCluster): OpenCluster | DnsCluster
 export function editSettings(cluster: OpenCluster | DnsCluster, named: TokenSettings): EditedSettings {
   const settings = { ...cluster.settings, ...named };
   const changes = compareSettings(cluster.settings, settings);
-  return { state: changes.length === 0 ? cluster : withSettings(cluster, settings), changes };
+  return { state: changes.length === 0 ? cluster : { ...cluster, settings }, changes };
 }
 
 /** @throws RefusedError owner_key_exists. */

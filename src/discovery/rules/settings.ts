@@ -19,6 +19,10 @@ export const TOKEN_SETTINGS = v.object({
     v.picklist(["http", "https"], "expected http or https"),
     "scheme of the client SRV records; by default that of the peer URLs",
   ),
+  clientHost: defineSetting(
+    v.picklist(["peer", "advertised"], "expected peer or advertised"),
+    "whether the client records lead to the hosts of the members' peer URLs, or to the client URLs that they advertise; by default peer",
+  ),
   srvName: defineSetting(v.string(), "name that members and clients pass as --discovery-srv-name"),
   follow: defineSetting(
     v.boolean("expected true or false"),

@@ -1,16 +1,25 @@
-/** Machines that answer `GET /members` as etcd does. Machine `n` has the address that `getNodeAddress(n)` gives. */
+/** Machines that answer at their peer and client ports as etcd does. Machine `n` has the address that `getNodeAddress(n)` gives. */
 
+import type { Alarm, ClientAnswer } from "#discovery/rules/follow/look.ts";
 import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
-import { computeClusterId } from "#etcd-api/proto/member-id.ts";
+import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
 import { must } from "#lib/assert.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { getNodeAddress } from "#test/unit/discovery/support/make.ts";
 
 /** An etcd cluster. Its members all give its present list. */
 export interface Group {
   readonly clusterId: bigint;
   members: readonly Member[];
+  /** A restore keeps the revision and begins a new log, so only then can the revision exceed `RAFT_INDEX`. */
+  revision: bigint;
+  /** With users, Status is refused, and only the health check answers. */
+  hasUsers?: boolean;
+  alarms?: readonly Alarm[];
 }
+
+const RAFT_INDEX = 10n;
 
 /** The member that a machine runs. */
 export interface Process {
@@ -18,12 +27,18 @@ export interface Process {
   /** A member that has been removed has a group of its own, with the last list that it knew. */
   group: Group;
   isStopped: boolean;
+  /** Whether it is cut off from its peers. */
+  isIsolated?: boolean;
+  /** What its client port does instead of answering. */
+  client?: ClientAnswer | undefined;
 }
 
 export class Lan {
   readonly processes = new Map<number, Process>();
   /** The machines that the service cannot reach. */
   readonly cut = new Set<number>();
+  /** The addresses of host names. */
+  readonly hosts = new Map<string, readonly string[]>();
   /** Whether the peers demand a client certificate. */
   isLocked = false;
   readonly #peerPort: number;
@@ -37,13 +52,18 @@ export class Lan {
     return `http://${getNodeAddress(n)}:${this.#peerPort}`;
   }
 
-  /** Starts a new cluster, and wipes what these machines ran. A restore from a snapshot looks the same. */
+  /** Starts a new cluster, and wipes what these machines ran. */
   found(machines: readonly number[], describe: (n: number) => Partial<Member> = () => ({})): Group {
     const members = machines.map((n) => this.#createMember(n, describe(n)));
-    const group = { clusterId: computeClusterId(members.map(({ id }) => id)), members };
+    const group = { clusterId: computeClusterId(members.map(({ id }) => id)), members, revision: 1n };
     for (const [at, n] of machines.entries())
       this.processes.set(n, { id: must(members[at], () => "a member").id, group, isStopped: false });
     return group;
+  }
+
+  /** Like `found`, but from a snapshot of a cluster that has had many writes. */
+  restore(machines: readonly number[], describe?: (n: number) => Partial<Member>): Group {
+    return Object.assign(this.found(machines, describe), { revision: 100n * RAFT_INDEX });
   }
 
   /** A member without client URLs has been added, but does not start. */
@@ -81,10 +101,47 @@ export class Lan {
   }
 
   /** Returns what the service would hear from a peer URL. */
-  ask(url: string): Cluster | "locked" | undefined {
+  ask(url: string): Cluster | "locked" | "refused" | undefined {
     const n = [...this.processes.keys()].find((each) => this.getPeerUrl(each) === url);
-    if (n === undefined || this.cut.has(n) || this.#get(n).isStopped) return undefined;
-    return this.isLocked ? "locked" : { ...this.#get(n).group };
+    if (n === undefined || this.cut.has(n)) return undefined;
+    const { isStopped, group } = this.#get(n);
+    if (isStopped) return "refused";
+    return this.isLocked ? "locked" : { clusterId: group.clusterId, members: group.members };
+  }
+
+  /** Returns what the service would hear from a client URL. A member listens on its machine, at the ports that it advertises. */
+  askClient(url: string): ClientAnswer {
+    const { hostname, port, protocol } = new URL(url);
+    const address = this.hosts.get(hostname)?.[0] ?? hostname;
+    const n = [...this.processes.keys()].find((each) => getNodeAddress(each) === address);
+    if (n === undefined || this.cut.has(n)) return { type: "unclear" };
+    const { id, group, isStopped, isIsolated, client } = this.#get(n);
+    const own = group.members.find((member) => member.id === id)?.clientUrls.map((each) => new URL(each));
+    const listener = own?.find((each) => each.port === port);
+    if (isStopped || listener === undefined) return { type: "refused" };
+    if (client !== undefined) return client;
+    if (listener.protocol !== protocol) return { type: "locked" };
+    const voters = group.members.filter(({ isLearner }) => !isLearner);
+    const connected = [...this.processes.values()].filter(
+      (it) =>
+        it.group === group && !it.isStopped && !it.isIsolated && voters.some((voter) => voter.id === it.id),
+    );
+    const leader = !isIsolated && isMajority(connected.length, voters.length) ? group.members[0] : undefined;
+    if (group.hasUsers) return { type: "health", hasLeader: leader !== undefined };
+    return {
+      type: "status",
+      clusterId: formatId(group.clusterId),
+      leaderId: leader && formatId(leader.id),
+      version: undefined,
+      revision: group.revision,
+      raftIndex: RAFT_INDEX,
+      dbBytes: 20_480,
+      alarms: group.alarms ?? [],
+    };
+  }
+
+  change(n: number, changes: Partial<Process>): void {
+    Object.assign(this.#get(n), changes);
   }
 
   #get(n: number): Process {

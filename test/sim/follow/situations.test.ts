@@ -1,21 +1,8 @@
 /** What a token's client records do in each situation that docs/reference/following.md lists. Real etcd runs in test/e2e. */
 import { describe, expect, test } from "vitest";
 import { getNodeAddress } from "#test/unit/discovery/support/make.ts";
-import { type Boot, DOMAIN, WatchedToken } from "./watched-token.ts";
-
-const at = (port: number, ...machines: number[]) => machines.map((n) => `${getNodeAddress(n)}:${port}`);
-const FOUNDERS = at(2379, 1, 2, 3);
-
-/** `HOST` stands for each member's own address. */
-function advertise(...urls: string[]) {
-  return (n: number) => ({ clientUrls: urls.map((url) => url.replace("HOST", getNodeAddress(n))) });
-}
-
-async function bootSeen(boot: Boot) {
-  const token = new WatchedToken(boot);
-  await token.look();
-  return token;
-}
+import { ADOPTED, advertise, at, bootSeen, CONFIRM, FOUNDERS } from "./scenes.ts";
+import { DOMAIN, WatchedToken } from "./watched-token.ts";
 
 describe.for(["open", "dns"] as const)("%s token", (kind) => {
   test("the first look finds the client port", async () => {
@@ -47,7 +34,7 @@ describe.for(["open", "dns"] as const)("%s token", (kind) => {
     const token = await bootSeen({ kind, settings: { clientPort: 443 } });
     expect(token.shown).toMatchObject({
       clients: at(443, 1, 2, 3),
-      warnings: [expect.stringContaining("differs")],
+      warnings: expect.arrayContaining([expect.stringContaining("differs")]),
     });
   });
 
@@ -190,11 +177,15 @@ describe.for(["open", "dns"] as const)("%s token", (kind) => {
     expect(token.writes).toBe(3);
   });
 
-  test("a member that the service could never reach stays, as unknown", async () => {
+  test("a member that the service could never reach stays, as unknown, and the cluster is not healthy", async () => {
     const token = new WatchedToken({ kind });
     token.lan.cut.add(3);
     await token.pass(120);
-    expect(token.shown).toMatchObject({ clients: FOUNDERS, state: "healthy", conditions: { m3: "unknown" } });
+    expect(token.shown).toMatchObject({
+      clients: FOUNDERS,
+      state: "degraded",
+      conditions: { m3: "unknown" },
+    });
   });
 
   test("without a majority, the records have the last list, with the members that were down", async () => {
@@ -256,9 +247,13 @@ describe.for(["open", "dns"] as const)("%s token", (kind) => {
     const token = await bootSeen({ kind, size });
     token.lan.stop(...token.lan.listMachines(token.founders));
     await token.pass(60);
-    token.lan.found(machines, advertise("http://HOST:4001"));
+    token.lan.restore(machines, advertise("http://HOST:4001"));
     await token.pass(10);
-    expect(token.shown).toMatchObject({ clients: at(4001, ...machines), state: "healthy" });
+    expect(token.shown).toMatchObject({
+      clients: at(4001, ...machines),
+      state: "healthy",
+      warnings: [ADOPTED],
+    });
   });
 
   test("a member that was started with --force-new-cluster is followed", async () => {
@@ -266,7 +261,7 @@ describe.for(["open", "dns"] as const)("%s token", (kind) => {
     token.lan.remove(2);
     token.lan.remove(3);
     await token.pass(10);
-    expect(token.shown).toMatchObject({ clients: at(2379, 1), state: "healthy" });
+    expect(token.shown).toMatchObject({ clients: at(2379, 1), state: "healthy", warnings: [ADOPTED] });
   });
 
   test("a cluster that is restored elsewhere leaves the records, and the token names token sync", async () => {
@@ -292,26 +287,26 @@ test("an open token gives clients the new members after all founders have been r
   await token.pass(10);
   expect(token.shown).toMatchObject({ clients: at(2379, 4, 5, 6), state: "healthy", warnings: [] });
   expect(token.resolve("_etcd-client").map(({ target }) => target)).toEqual(
-    ["a1", "a2", "a3"].map((id) => `${id}.${DOMAIN}`),
+    [4, 5, 6].map((n) => `ip-10-0-0-${n}.${DOMAIN}`),
   );
   expect(token.resolve("_etcd-server")).toEqual(servers);
 });
 
 test("an open token does not follow a cluster that is restored under other names, and names token sync", async () => {
   const token = await bootSeen({});
-  token.lan.found([1, 2, 3], (n) => ({ name: `new${n}`, ...advertise("http://HOST:4001")(n) }));
+  token.lan.restore([1, 2, 3], (n) => ({ name: `new${n}`, ...advertise("http://HOST:4001")(n) }));
   await token.pass(60);
-  expect(token.shown).toMatchObject({ clients: FOUNDERS, warnings: [expect.stringContaining("token sync")] });
+  expect(token.shown).toMatchObject({ clients: [], warnings: [CONFIRM] });
 });
 
 test("an open token does not follow a new cluster in which one member has another name", async () => {
   const token = await bootSeen({});
-  token.lan.found([1, 2, 3], (n) => ({
+  token.lan.restore([1, 2, 3], (n) => ({
     ...(n === 3 && { name: "new" }),
     ...advertise("http://HOST:4001")(n),
   }));
   await token.pass(60);
-  expect(token.shown).toMatchObject({ clients: FOUNDERS, warnings: [expect.stringContaining("token sync")] });
+  expect(token.shown).toMatchObject({ clients: [], warnings: [CONFIRM] });
 });
 
 test("an open token is superseded by a cluster that another token has founded on its machines, and by its restores", async () => {
@@ -319,12 +314,12 @@ test("an open token is superseded by a cluster that another token has founded on
   token.claim(token.lan.found([1, 2, 3], advertise("http://HOST:4001")));
   await token.pass(10);
   const superseded = {
-    clients: FOUNDERS,
+    clients: [],
     state: "superseded",
     warnings: [expect.stringContaining("another token")],
   };
   expect(token.shown).toMatchObject(superseded);
-  token.lan.found([1, 2, 3], advertise("http://HOST:4001"));
+  token.lan.restore([1, 2, 3], advertise("http://HOST:4001"));
   await token.pass(60);
   expect(token.shown).toMatchObject(superseded);
 });
@@ -335,6 +330,7 @@ test("a DNS token does not add a member that it lacks, and warns without naming 
   await token.pass(10);
   expect(token.shown).toMatchObject({
     clients: FOUNDERS,
+    state: "degraded",
     warnings: [expect.stringContaining("1 member that this token does not list")],
   });
   expect(JSON.stringify(token.cluster)).not.toContain(getNodeAddress(4));

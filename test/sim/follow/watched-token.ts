@@ -3,12 +3,14 @@ import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import { lookAtCluster } from "#discovery/follow/look-at-cluster.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { type RRset, toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
+import { editSettings } from "#discovery/rules/edit-token.ts";
 import { getObservedCondition, getObservedState } from "#discovery/rules/follow/condition.ts";
 import { findFollowWarnings } from "#discovery/rules/follow/follow-warnings.ts";
 import { type Followed, listKnownMembers } from "#discovery/rules/follow/known-members.ts";
 import { type LookMemory, observe } from "#discovery/rules/follow/observe.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
 import type { CreateRequest } from "#discovery/rules/requests.ts";
+import type { TokenSettings } from "#discovery/rules/settings.ts";
 import type { PeerAnswer } from "#etcd-api/peers/choose-cluster.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
 import { formatId, toNumericId } from "#etcd-api/proto/member-id.ts";
@@ -33,7 +35,11 @@ export class WatchedToken {
   readonly founders: Group;
   cluster: Followed;
   now = make.NOW;
+  /** What the system's clock is ahead of the one that never jumps. */
+  clockJumpMs = 0;
   writes = 0;
+  /** Every URL that has been asked so far. */
+  readonly asked: string[] = [];
   /** The answers of the last look. */
   answers: readonly PeerAnswer[] = [];
   readonly #claimedIds = new Set<string>();
@@ -64,6 +70,11 @@ export class WatchedToken {
     this.#claimedIds.add(formatId(clusterId));
   }
 
+  /** Edits the token's settings, as its owner would. */
+  set(settings: TokenSettings): void {
+    this.cluster = editSettings(this.cluster, settings).state;
+  }
+
   /** The service loses what it only keeps in memory. */
   restartService(): void {
     this.#memory = undefined;
@@ -72,11 +83,14 @@ export class WatchedToken {
   async look(): Promise<void> {
     const answers: PeerAnswer[] = [];
     const locked: string[] = [];
+    const refused: string[] = [];
     const askForMembers = (addresses: readonly string[]): Promise<void> => {
       for (const url of addresses) {
         if (answers.some((it) => it.url === url)) continue;
+        this.asked.push(url);
         const cluster = this.lan.ask(url);
         if (cluster === "locked") locked.push(url);
+        if (cluster === "refused") refused.push(url);
         answers.push(typeof cluster === "object" ? { url, cluster } : { url, failure: "no answer" });
       }
       return Promise.resolve();
@@ -84,14 +98,25 @@ export class WatchedToken {
     const asker = {
       answers,
       locked,
+      refused,
+      unasked: [],
       versions: new Map(),
       askForMembers,
       askForVersions: () => Promise.resolve(),
+      askClientPort: (url: string, wantsUser: boolean) => {
+        this.asked.push(wantsUser ? `${url} health` : url);
+        return Promise.resolve(this.lan.askClient(url));
+      },
+      lookUp: (name: string) => Promise.resolve(this.lan.hosts.get(name)),
     };
     const founded = {
       find: (id: string) => Promise.resolve(this.#claimedIds.has(id) ? ("other" as Token) : undefined),
     };
-    const look = await lookAtCluster(this.cluster, { asker, founded, needsVersion: () => false }, this.now);
+    const tools = { asker, founded, needsVersion: () => false, memory: this.#memory };
+    const look = await lookAtCluster(this.cluster, tools, {
+      now: this.now + this.clockJumpMs,
+      tick: this.now,
+    });
     this.answers = answers;
     if (look === undefined) return;
     const { observation, memory } = observe(this.cluster, look, this.#memory);

@@ -110,7 +110,7 @@ export function renderUseSection(cluster: Followed, context: CommandContext): Ma
   if (!isComplete(cluster)) return undefined;
   const isSeen = cluster.observation?.seenAt !== undefined;
   const urls = isSeen
-    ? listSeenClientUrls(cluster, listClientEntries(cluster))
+    ? listSeenClientUrls(cluster, listClientEntries(cluster)?.clients)
     : guessClientUrls(cluster, context);
   // These commands write a key, so they must not lead to another cluster.
   if (urls.length === 0 || cluster.observation?.state === "superseded") return undefined;

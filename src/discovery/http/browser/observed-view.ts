@@ -20,6 +20,7 @@ const TEXT_LENGTH_MAX = 200;
 const BANNERS_MAX = 3;
 const BADGES: Readonly<Record<ObservedCondition, Parameters<typeof badge>>> = {
   answers: ["good", "Answers"],
+  failing: ["bad", "Not serving"],
   down: ["bad", "Down"],
   stranger: ["bad", "Other cluster"],
   unstarted: ["pending", "Not started"],

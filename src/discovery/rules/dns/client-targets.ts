@@ -1,6 +1,7 @@
 /** Decides where a token sends clients. The DNS records, the status and the warnings all start from here. Pure. */
 
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { isMajority } from "#lib/quorum.ts";
 import type { Scheme } from "../cluster.ts";
 import type { ClientEntry } from "../follow/client-entries.ts";
 import { isLocalOnly, parseKnownUrls } from "../peer-url.ts";
@@ -16,6 +17,16 @@ export interface ClientTarget {
   readonly listed: ReportedMember | undefined;
   /** Empty if nothing says on which port it serves clients. */
   readonly endpoints: readonly Endpoint[];
+  /** Whether its host name comes from its address, and not from its ID. */
+  readonly hasAddressName?: boolean | undefined;
+}
+
+/** The targets of an observed cluster. Each member is in one of the lists. */
+export interface ObservedTargets {
+  readonly published: readonly ClientTarget[];
+  /** These do not offer the scheme of the others. */
+  readonly otherScheme: readonly ClientTarget[];
+  readonly resting: readonly ClientTarget[];
 }
 
 /** Returns the port that a peer URL suggests for clients, if there is one. */
@@ -33,13 +44,9 @@ export function listClientTargets(
   clientPort: number | undefined,
 ): readonly ClientTarget[] {
   const { members, clients, hasReported } = cluster;
+  if (clients !== undefined) return sortObservedTargets(cluster, clientPort).published;
   const scheme = findServerScheme(cluster);
   const guessPort = createGuess(cluster, clientPort);
-  if (clients !== undefined)
-    return clients.map((entry) => {
-      const listed = members.find(({ id }) => id === entry.listedId);
-      return { id: entry.id, listed, endpoints: listObservedEndpoints(cluster, entry, listed, guessPort) };
-    });
   const serving = hasReported ? members.filter(({ isLearner, name }) => !isLearner && name !== "") : members;
   return serving.map((member) => {
     const peers = parseEndpoints(member.peerUrls).filter((peer) => peer.scheme === scheme);
@@ -48,6 +55,57 @@ export function listClientTargets(
       peers.map((it) => assume(cluster, it, guessPort)).filter((it) => it !== undefined);
     return { id: member.id, listed: member, endpoints };
   });
+}
+
+/**
+ * Gives all published members one scheme. etcd's clients take both kinds of SRV record, and then use one scheme for all
+ * of them, so a single member with TLS would cut off the plain clients of the others.
+ */
+export function sortObservedTargets(
+  cluster: PublishedCluster,
+  clientPort: number | undefined,
+): ObservedTargets {
+  const { members, clients = [], resting = [] } = cluster;
+  const guessPort = createGuess(cluster, clientPort);
+  const toTargets = (entries: readonly ClientEntry[], scheme: Scheme | undefined): ClientTarget[] =>
+    entries.map((entry) => {
+      const { id, listedId, hasAddressName } = entry;
+      const listed = members.find((member) => member.id === listedId);
+      const all = listObservedEndpoints(cluster, entry, { listed, scheme, guessPort });
+      const matching = all.filter((endpoint) => endpoint.scheme === scheme);
+      return { id, listed, endpoints: matching.length > 0 ? matching : all, hasAddressName };
+    });
+  const first = toTargets(clients, cluster.scheme);
+  const count = (wanted: Scheme | undefined): number =>
+    first.filter(({ endpoints }) => endpoints[0]?.scheme === wanted).length;
+  const isKept = cluster.scheme !== undefined && count(cluster.scheme) > 0;
+  const scheme = isKept ? cluster.scheme : count("http") > count("https") ? "http" : "https";
+  const targets = isKept ? first : toTargets(clients, scheme);
+  const fits = ({ endpoints }: ClientTarget): boolean => endpoints.every((it) => it.scheme === scheme);
+  return {
+    published: targets.filter(fits),
+    otherScheme: targets.filter((target) => !fits(target)),
+    resting: toTargets(resting, scheme),
+  };
+}
+
+/**
+ * Returns the endpoints behind `client.DOMAIN`. A program adds one scheme and one port to that name, so they share both.
+ * @param presentPort It stays while a member offers it. Otherwise, most members with an address must agree.
+ */
+export function selectSharedEndpoints(
+  targets: readonly Pick<ClientTarget, "endpoints">[],
+  presentPort: number | undefined,
+): readonly Endpoint[] {
+  // `flatMap` would take several times as long, for each cluster of a zone transfer.
+  const all: Endpoint[] = [];
+  for (const { endpoints } of targets) for (const each of endpoints) if (each.isAddress) all.push(each);
+  const selectLike = ({ scheme, port }: Endpoint): Endpoint[] =>
+    all.filter((other) => other.scheme === scheme && other.port === port);
+  const chosen =
+    all.find(({ port }) => port === presentPort) ??
+    all.find((endpoint) => isMajority(selectLike(endpoint).length, all.length));
+  return chosen === undefined ? [] : selectLike(chosen);
 }
 
 /**
@@ -99,14 +157,29 @@ function listReportedEndpoints(
   return local && peers.map((peer) => ({ ...peer, scheme: local.scheme, port: local.port }));
 }
 
-/** An observation only supplies the port and the scheme, and the token's settings always win. The host stays the peer's. */
+interface Choice {
+  readonly listed: ReportedMember | undefined;
+  /** The scheme to take if the member offers both. */
+  readonly scheme: Scheme | undefined;
+  readonly guessPort: GuessPort;
+}
+
+/**
+ * Computes a member's endpoints. Trying its URLs until one answers would choose NAT addresses and load balancers. So the
+ * host is the peer's unless the token says otherwise, the member supplies the port and the scheme, and the settings win.
+ */
 function listObservedEndpoints(
   cluster: PublishedCluster,
-  { peerUrls, clients, presentPort }: ClientEntry,
-  listed: ReportedMember | undefined,
-  guessPort: GuessPort,
+  { peerUrls, clients, presentPort, advertised = [], needsTls }: ClientEntry,
+  { listed, scheme, guessPort }: Choice,
 ): readonly Endpoint[] {
   const { clientPort, clientScheme } = cluster.settings;
+  if (advertised.length > 0)
+    return advertised.map((url) => ({
+      ...url,
+      port: clientPort ?? url.port,
+      scheme: clientScheme ?? url.scheme,
+    }));
   const all = parseEndpoints(peerUrls);
   const isSameHost = (a: Endpoint, b: Endpoint): boolean => a.host.toLowerCase() === b.host.toLowerCase();
   // A member on two networks may serve clients on only one of them.
@@ -116,14 +189,17 @@ function listObservedEndpoints(
     const host =
       parseEndpoints(listed?.peerUrls ?? []).find((it) => isSameHost(it, address))?.host ?? address.host;
     const peer = { ...address, host };
-    const urls = serving.length > 0 ? clients.filter((client) => isSameHost(client, peer)) : clients;
+    const own = serving.length > 0 ? clients.filter((client) => isSameHost(client, peer)) : clients;
+    const matching = own.filter((url) => url.scheme === scheme);
+    const urls = matching.length > 0 && clientPort === undefined ? matching : own;
     const port = clientPort ?? presentPort ?? guessPort(peer);
     const best =
       urls.find((url) => url.port === port) ??
       (clientPort === undefined
         ? (urls.find((url) => url.scheme === (clientScheme ?? peer.scheme)) ?? urls[0])
         : undefined);
-    if (best === undefined) return assume(cluster, peer, guessPort) ?? [];
+    if (best === undefined)
+      return assume(cluster, needsTls ? { ...peer, scheme: "https" } : peer, guessPort) ?? [];
     return { ...peer, port: best.port, scheme: clientScheme ?? best.scheme };
   });
 }

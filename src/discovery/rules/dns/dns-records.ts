@@ -5,7 +5,7 @@
 
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { listUnhealthyMembers } from "#discovery-api/signed/reported-health.ts";
-import { isComplete, type TokenCluster } from "../cluster.ts";
+import { getObservation, isComplete, type Scheme, type TokenCluster } from "../cluster.ts";
 import { getWantedSize, hasReported, listCurrentMembers } from "../current-members.ts";
 import { type ClientEntry, listClientEntries } from "../follow/client-entries.ts";
 import { getStoredReport } from "../signed/stored-messages.ts";
@@ -25,9 +25,16 @@ export interface PublishedCluster extends LabelSource, Pick<TokenCluster, "kind"
   readonly needsConvention: boolean;
   /** The members for clients, once the cluster has been observed. They have no effect on any other record. */
   readonly clients: readonly ClientEntry[] | undefined;
+  /** The members that clients do not get at the moment, but whose host names stay. */
+  readonly resting?: readonly ClientEntry[] | undefined;
+  /** The scheme that the client records have had so far, and the port of `client.DOMAIN`. */
+  readonly scheme?: Scheme | undefined;
+  readonly port?: number | undefined;
 }
 
 export function toPublishedCluster(cluster: TokenCluster): PublishedCluster {
+  const observation = getObservation(cluster);
+  const entries = cluster.kind === "signed" ? undefined : listClientEntries(cluster);
   return {
     token: cluster.token,
     isTokenLabel: cluster.kind === "open" ? cluster.isTokenLabel : undefined,
@@ -40,7 +47,10 @@ export function toPublishedCluster(cluster: TokenCluster): PublishedCluster {
     members: listCurrentMembers(cluster),
     unhealthyIds: listUnhealthyMembers(getStoredReport(cluster)?.health),
     needsConvention: cluster.kind !== "signed" && cluster.needsConvention === true,
-    clients: cluster.kind === "signed" ? undefined : listClientEntries(cluster),
+    clients: entries?.clients,
+    resting: entries?.resting.length ? entries.resting : undefined,
+    scheme: observation?.scheme,
+    port: observation?.port,
   };
 }
 

@@ -8,7 +8,7 @@ import type { SettingChange } from "#discovery-api/messages/token-status.ts";
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { truncate } from "#lib/truncate.ts";
-import { checkSettings, compareSettings, isSameDomain, withSettings } from "../check-settings.ts";
+import { checkSettings, compareSettings, isSameDomain } from "../check-settings.ts";
 import { type DnsCluster, type DnsMember, getHostLabel, type TokenCluster } from "../cluster.ts";
 import {
   hasAddress,
@@ -129,7 +129,7 @@ export function replaceMemberList(rules: Rules, before: DnsCluster, edit: ListEd
   });
   // The members keep their places, so that the order of the request changes nothing.
   const members = before.members.flatMap((old) => checked.find(({ name }) => name === old.name) ?? []);
-  let cluster: DnsCluster = { ...withSettings(before, settings), members };
+  let cluster: DnsCluster = { ...before, settings, members };
   for (const listed of additions) cluster = addMember(rules, cluster, listed).cluster;
 
   const changes = [

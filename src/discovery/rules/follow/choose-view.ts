@@ -1,16 +1,16 @@
-/** Decides which of the member lists in a look's answers a token believes. Pure. */
+/** Decides which cluster in a look's answers is the token's, and which of its member lists to believe. Pure. */
 import {
   type Cluster,
   hasStartedOver,
-  keepsNames,
-  listNames,
   listVoters,
   type RunningPeer,
 } from "#etcd-api/peers/choose-cluster.ts";
 import { renderMembers } from "#etcd-api/peers/member-json.ts";
-import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
+import { computeClusterId, formatId, withHexId } from "#etcd-api/proto/member-id.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { listCurrentMembers } from "../current-members.ts";
+import { findClusterId, listCurrentMembers } from "../current-members.ts";
+import { isInOwnDomain } from "../dns/dns-token.ts";
+import { parseEndpoints } from "../dns/endpoint.ts";
 import {
   type Followed,
   getFollowedId,
@@ -18,68 +18,127 @@ import {
   listAddresses,
   listKnownMembers,
 } from "./known-members.ts";
+import type { Look } from "./look.ts";
 
 /** A list of more members is not believed, because each of them would be asked every ten seconds. */
 export const MEMBERS_MAX = 128;
 
+/**
+ * How another cluster than the token's is related to it:
+ * - `own`: the token stands for it, whatever its ID.
+ * - `listed`: it has a DNS token's listed names at the listed addresses.
+ * - `alike`: it has the names and addresses that ours had, as after a restore, but also after a rebuild.
+ * - `successor`: it only has most of our addresses.
+ * - `neighbour`: it has fewer of them.
+ */
+export type Kinship = "own" | "listed" | "alike" | "successor" | "neighbour";
+
 /** A cluster that may be the token's. */
 export interface Candidate {
   readonly clusterId: string;
-  /** Whether it has another ID than the token's cluster had, as after a restore. */
-  readonly isNew: boolean;
-  /** Whether most of its members have published the same names as before, and none another. A DNS token does not ask for that. */
-  readonly hasSameNames: boolean;
+  /** Undefined if it is the cluster that the token has followed so far. */
+  readonly kinship: Kinship | undefined;
   readonly answers: readonly RunningPeer[];
 }
 
-/** Returns the token's own cluster if it answers, or else one that has taken its place and resembles it. */
+/** Without Status, a cluster that is `alike` only counts as a restore for this long after the last contact. */
+const RESTORE_MS = 7 * 24 * 3_600_000;
+
+/** Returns the token's own cluster if it answers, or else the one that has most of its addresses. */
 export function findCandidate(
   cluster: Followed,
   known: readonly KnownMember[],
   running: readonly RunningPeer[],
 ): Candidate | undefined {
-  const ownId = getFollowedId(cluster);
-  const voterCount = known.filter(({ isVoter }) => isVoter).length;
-  const byId = Map.groupBy(running, (answer) => formatId(answer.cluster.clusterId));
-  const own = (byId.get(ownId ?? "") ?? []).filter((it) => !hasStartedOver(it.cluster, voterCount));
-  const candidate =
-    ownId !== undefined && own.length > 0
-      ? { clusterId: ownId, isNew: false, hasSameNames: true, answers: own }
-      : undefined;
-  if (candidate !== undefined && cluster.kind === "open") return candidate;
-  for (const [clusterId, answers] of byId) {
-    if (clusterId === ownId) continue;
-    const alike = answers.filter((answer) => mayBeRestored(cluster, known, answer));
-    if (!hasMajority(known, alike)) continue;
-    const named = alike.filter(
-      (answer) => hasSameName(cluster, known, answer) && keepsAllNames(cluster, known, answer),
-    );
-    return {
-      clusterId,
-      isNew: true,
-      hasSameNames: cluster.kind === "dns" || hasMajority(known, named),
-      answers,
-    };
-  }
-  return candidate;
+  const own = running.filter((answer) => isOwn(cluster, known, answer));
+  const ownId = getFollowedId(cluster) ?? "";
+  const candidate = own.length > 0 ? { clusterId: ownId, kinship: undefined, answers: own } : undefined;
+  if (own.length === running.length || (candidate !== undefined && cluster.kind === "open")) return candidate;
+  const others = Map.groupBy(
+    running.filter((answer) => !own.includes(answer)),
+    (answer) => formatId(answer.cluster.clusterId),
+  );
+  const [[clusterId, answers] = ["", []]] = [...others].toSorted(([, a], [, b]) => b.length - a.length);
+  const kinship = findKinship(cluster, known, clusterId, answers);
+  // CI rebuilds a DNS token's cluster, and a member of the previous one may still be running.
+  return candidate !== undefined && !hasMajority(known, answers)
+    ? candidate
+    : { clusterId, kinship, answers };
 }
 
 /**
- * Whether another cluster's answer could come from a restore of ours, which gives it a new ID. It then has the same name
- * at this address, or exactly the same addresses. One address is not enough, because a reinstalled machine would have that.
+ * Whether an answer comes from the cluster that the token has followed so far. Its ID is a hash of its founders' peer URLs,
+ * so a static cluster that is founded on the same machines has that ID too.
  */
-export function mayBeRestored(
+export function isOwn(cluster: Followed, known: readonly KnownMember[], answer: RunningPeer): boolean {
+  const { clusterId, members } = answer.cluster;
+  if (formatId(clusterId) !== getFollowedId(cluster)) return false;
+  if (hasStartedOver(answer.cluster, known.filter(({ isVoter }) => isVoter).length)) return false;
+  if (
+    members.some(({ id, name }) => known.some((it) => it.observed?.id === formatId(id) && it.name === name))
+  )
+    return true;
+  const names = compareNames(cluster, known, answer);
+  const isRenamed = names.includes("renamed") && !names.includes("same");
+  // The IDs of an open token's founders also depend on its URL, so nobody else can have them.
+  if (!isRenamed || formatId(clusterId) === findClusterId(cluster)) return true;
+  return computeClusterId(members.map(({ id }) => id)) !== clusterId;
+}
+
+function findKinship(
   cluster: Followed,
   known: readonly KnownMember[],
-  answer: RunningPeer,
-): boolean {
-  // Until a DNS token has seen its cluster at an address, it has nothing to compare with.
-  if (cluster.kind === "dns" && !hasBelonged(cluster, answer.url)) return true;
-  if (hasSameName(cluster, known, answer)) return true;
-  const join = (addresses: readonly string[]): string => addresses.toSorted().join();
-  const listed = listCurrentMembers(cluster);
-  const theirs = answer.cluster.members.flatMap(({ peerUrls }) => listAddresses(cluster, listed, peerUrls));
-  return known.length > 1 && join(theirs) === join(known.flatMap(({ addresses }) => addresses));
+  clusterId: string,
+  answers: readonly RunningPeer[],
+): Kinship {
+  const { seenAt, confirmedId } = cluster.observation ?? {};
+  const holds = (test: (answer: RunningPeer) => boolean): boolean => hasMajority(known, answers.filter(test));
+  const hasNames = (members: readonly KnownMember[], answer: RunningPeer): boolean => {
+    const names = compareNames(cluster, members, answer);
+    // A token that has never seen its cluster may have missed that it has grown.
+    const mayDiffer = seenAt === undefined ? ["renamed"] : ["renamed", "elsewhere"];
+    return hasSameName(cluster, members, answer) && !names.some((it) => mayDiffer.includes(it));
+  };
+  if (clusterId === confirmedId) return "own";
+  if ((cluster.kind === "dns" || seenAt === undefined) && holds((it) => usesOwnDomain(cluster, it)))
+    return "own";
+  if (cluster.kind === "dns") {
+    // Until a DNS token has seen its cluster at an address, it has nothing to compare with.
+    if (holds(({ url }) => !hasBelonged(cluster, url))) return "own";
+    if (holds((answer) => hasNames(listKnownMembers(cluster, []), answer))) return "listed";
+  }
+  if (holds((answer) => hasNames(known, answer))) return "alike";
+  return hasMajority(known, answers) ? "successor" : "neighbour";
+}
+
+/** Decides whether the token follows a candidate. If in doubt, it does not, and its owner can confirm the cluster. */
+export function judgeCandidate(
+  cluster: Followed,
+  { clusterId, kinship }: Candidate,
+  { isClaimed, clients, now }: Look,
+): "followed" | "superseded" | "rejected" {
+  const { state, seenAt } = cluster.observation ?? {};
+  if (kinship === undefined || kinship === "own") return "followed";
+  if (kinship === "neighbour") return "rejected";
+  // CI founds one cluster after another on the same machines, under the same names. That is no restore.
+  if (isClaimed === true || state === "superseded") return "superseded";
+  if (kinship === "successor") return "rejected";
+  if (kinship === "listed" || seenAt === undefined) return "followed";
+  // Each revision takes an entry of Raft's log. A restore keeps the revision and begins a new log, so only a restored
+  // cluster can have more revisions than entries.
+  const answers = [...(clients?.values() ?? [])];
+  const statuses = answers.filter((it) => it.type === "status").filter((it) => it.clusterId === clusterId);
+  const isRestored =
+    statuses.length > 0
+      ? statuses.some(({ revision, raftIndex }) => revision > raftIndex)
+      : now - seenAt <= RESTORE_MS && !answers.some(({ type }) => type === "mute");
+  return isRestored ? "followed" : "rejected";
+}
+
+function usesOwnDomain(cluster: Followed, answer: RunningPeer): boolean {
+  return answer.cluster.members.some(({ peerUrls }) =>
+    parseEndpoints(peerUrls).some(({ host }) => isInOwnDomain(cluster, host.toLowerCase())),
+  );
 }
 
 function hasBelonged(cluster: Followed, address: string): boolean {
@@ -99,14 +158,20 @@ function hasSameName(
   return known.some(({ name, addresses }) => addresses.includes(url) && name === theirs?.name);
 }
 
-function keepsAllNames(cluster: Followed, known: readonly KnownMember[], answer: RunningPeer): boolean {
+/** Compares each member of an answer with ours at the same address. One that has not published its name is left out. */
+function compareNames(
+  cluster: Followed,
+  known: readonly KnownMember[],
+  answer: RunningPeer,
+): readonly ("same" | "renamed" | "elsewhere")[] {
   const listed = listCurrentMembers(cluster);
-  const ours = known.map(({ name, addresses }) => ({ name, peerUrls: addresses }));
-  const theirs = answer.cluster.members.map(({ name, peerUrls }) => ({
-    name,
-    peerUrls: listAddresses(cluster, listed, peerUrls),
-  }));
-  return keepsNames(listNames({ members: ours }), listNames({ members: theirs }));
+  return answer.cluster.members.flatMap(({ name, peerUrls }) => {
+    const theirs = listAddresses(cluster, listed, peerUrls);
+    const ours = known.find(({ addresses }) => addresses.some((url) => theirs.includes(url)));
+    if (ours === undefined) return "elsewhere";
+    if (name === "" || ours.name === "") return [];
+    return ours.name === name ? "same" : "renamed";
+  });
 }
 
 function hasMajority(known: readonly KnownMember[], answers: readonly RunningPeer[]): boolean {
@@ -140,8 +205,8 @@ export function findBelieved(cluster: Followed, answers: readonly RunningPeer[])
 }
 
 /** Returns the addresses that a candidate names, and that must be asked too before its list can be believed. */
-export function listFurtherAddresses(cluster: Followed, { answers }: Candidate): readonly string[] {
-  if (cluster.kind === "dns") return [];
+export function listFurtherAddresses(cluster: Followed, { kinship, answers }: Candidate): readonly string[] {
+  if (cluster.kind === "dns" || kinship === "successor" || kinship === "neighbour") return [];
   const listed = listCurrentMembers(cluster);
   const members = answers.flatMap(({ cluster: view }) =>
     view.members.length > MEMBERS_MAX ? [] : view.members,

@@ -1,9 +1,12 @@
 /** Selects the members that an observed token gives to clients, and the client URLs that say something about them. Pure. */
+import type { ObservedCondition } from "#discovery-api/messages/token-status.ts";
 import { isLocalHost } from "#lib/local-host.ts";
+import { isMajority } from "#lib/quorum.ts";
+import { listCurrentMembers } from "../current-members.ts";
 import { isInOwnDomain } from "../dns/dns-token.ts";
 import { type Endpoint, parseEndpoints } from "../dns/endpoint.ts";
-import { getObservedCondition } from "./condition.ts";
-import { type Followed, type KnownMember, listKnownMembers } from "./known-members.ts";
+import { getObservedCondition, isFrozen } from "./condition.ts";
+import { type Followed, type KnownMember, listAddresses, listKnownMembers } from "./known-members.ts";
 
 /** A member that belongs in the client records. It has no version or time, so it only changes if DNS may change. */
 export interface ClientEntry {
@@ -15,26 +18,63 @@ export interface ClientEntry {
   /** The client URLs that lead to those hosts. */
   readonly clients: readonly Endpoint[];
   readonly presentPort: number | undefined;
+  /** With `client-host=advertised`, its client URLs that other machines can use. They replace the two lists above. */
+  readonly advertised?: readonly Endpoint[] | undefined;
+  /** Set if it only advertises https. */
+  readonly needsTls?: true | undefined;
+  /** Set if it has no listed name, and is named after its address instead of its ID. */
+  readonly hasAddressName?: true | undefined;
+}
+
+export interface ClientEntries {
+  readonly clients: readonly ClientEntry[];
+  /** The voters that are left out until they serve again. They keep their host names. */
+  readonly resting: readonly ClientEntry[];
 }
 
 /** Returns undefined if the token has no observation, and so gives clients the members that it lists. */
-export function listClientEntries(cluster: Followed): readonly ClientEntry[] | undefined {
+export function listClientEntries(cluster: Followed): ClientEntries | undefined {
   const { observation } = cluster;
   if (observation === undefined) return undefined;
-  return listKnownMembers(cluster).flatMap((member) => {
-    const condition = getObservedCondition(observation, member);
-    // Without a majority, it may be the service that is cut off.
-    const isUsable =
-      condition === "down" ? observation.state !== "seen" : ["answers", "unknown"].includes(condition);
-    return member.isVoter && isUsable ? toClientEntry(cluster, member) : [];
-  });
+  const voters =
+    observation.state === "superseded" ? [] : listKnownMembers(cluster).filter((it) => it.isVoter);
+  const conditions = voters.map((member) => getObservedCondition(observation, member));
+  const select = (...wanted: ObservedCondition[]): KnownMember[] =>
+    voters.filter((_, at) => wanted.some((each) => each === conditions[at]));
+  // Without a majority, it may be the service that is cut off. And if nobody looks, nobody would notice a return.
+  const isSure =
+    observation.state === "seen" &&
+    !isFrozen(cluster) &&
+    isMajority(select("answers").length, voters.length - select("absent").length);
+  const toEntries = (members: readonly KnownMember[]): ClientEntry[] =>
+    members.map((member) => toClientEntry(cluster, member));
+  return {
+    clients: toEntries(
+      isSure ? select("answers", "unknown") : select("answers", "unknown", "down", "failing"),
+    ),
+    resting: toEntries(isSure ? select("down", "failing") : []),
+  };
 }
 
 export function toClientEntry(cluster: Followed, member: KnownMember): ClientEntry {
   const { listed, observed, addresses } = member;
-  const id = observed?.id ?? listed?.id ?? "";
-  const clients = listOwnClients(cluster, member);
-  return { id, listedId: listed?.id, peerUrls: addresses, clients, presentPort: observed?.presentPort };
+  const all = parseEndpoints(observed?.clientUrls ?? []);
+  return {
+    id: observed?.id ?? listed?.id ?? "",
+    listedId: listed?.id,
+    peerUrls: addresses,
+    clients: listOwnClients(cluster, member),
+    presentPort: observed?.presentPort,
+    advertised: cluster.settings.clientHost === "advertised" ? listRemoteClients(cluster, member) : undefined,
+    needsTls: (all.length > 0 && all.every(({ scheme }) => scheme === "https")) || undefined,
+    hasAddressName: listed === undefined ? observed?.hasAddressName : undefined,
+  };
+}
+
+/** Returns the client URLs that a member advertises to other machines. */
+export function listRemoteClients(cluster: Followed, { observed }: KnownMember): readonly Endpoint[] {
+  const urls = listAddresses(cluster, listCurrentMembers(cluster), observed?.clientUrls ?? []);
+  return parseEndpoints(urls).filter(({ host }) => !isLocalHost(host));
 }
 
 /**
@@ -50,6 +90,7 @@ export function listOwnClients(cluster: Followed, { observed, addresses }: Known
     ({ host }) => hosts.includes(host.toLowerCase()) || isInOwnDomain(cluster, host.toLowerCase()),
   );
   if (own.length > 0) return own;
+  if (observed?.aliasUrls !== undefined) return parseEndpoints(observed.aliasUrls);
   const remotePorts = all.filter((url) => !isLocalHost(url.host)).map(({ port }) => port);
   return all.filter(
     (url) => isLocalHost(url.host) && (remotePorts.length === 0 || remotePorts.includes(url.port)),

@@ -37,6 +37,14 @@ export type ClientAnswer =
   /** The connection has timed out, the name has no known address, or the service may not ask there. */
   | { readonly type: "unclear" };
 
+/** The last answer of a port that would log another attempt, and the tick from which it may be asked again. */
+export interface Hold {
+  readonly type: ClientAnswer["type"];
+  readonly until: number;
+}
+
+export type HeldPorts = ReadonlyMap<string, Hold>;
+
 export interface Look {
   /** The `url` of each is one of the `addresses` of a known member, or of a member in another answer. */
   readonly answers: readonly PeerAnswer[];
@@ -50,6 +58,10 @@ export interface Look {
   readonly clients?: ReadonlyMap<string, ClientAnswer>;
   /** The addresses of the members' host names, by name in lower case. A name whose lookup has failed is missing. */
   readonly names?: ReadonlyMap<string, readonly string[]>;
+  /** The ports that are not asked again for now. It only passes through to the next look. */
+  readonly held?: HeldPorts;
+  /** `--dns-client-port`, if it is set. */
+  readonly clientPort?: number | undefined;
   /** The versions of etcd that some peer addresses have named. The others keep theirs. */
   readonly versions?: ReadonlyMap<string, string>;
   /** Whether another token has founded the cluster that `findCandidate` returns. */

@@ -1,45 +1,37 @@
 /** The rule that turns one look at a cluster into its token's next observation. Pure. */
-import {
-  type Cluster,
-  isRunning,
-  type PeerAnswer,
-  type RunningPeer,
-  sharesMajority,
-} from "#etcd-api/peers/choose-cluster.ts";
-import { compareMembers } from "#etcd-api/peers/member-json.ts";
-import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
+import { type Cluster, isRunning, listVoters } from "#etcd-api/peers/choose-cluster.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { findBelieved, findCandidate, mayBeRestored } from "./choose-view.ts";
-import { findPresentPort } from "./client-entries.ts";
+import { selectSharedEndpoints, sortObservedTargets } from "../dns/client-targets.ts";
+import { toPublishedCluster } from "../dns/dns-records.ts";
+import {
+  type AddressCondition,
+  applyFinding,
+  type Finding,
+  getAddressCondition,
+  isImmediate,
+  toLists,
+} from "./address-condition.ts";
+import { type Candidate, findBelieved, findCandidate, judgeCandidate, MEMBERS_MAX } from "./choose-view.ts";
+import { STALE_MS } from "./condition.ts";
+import { describeMembers } from "./describe-members.ts";
 import { type Followed, getFollowedId, type KnownMember, listKnownMembers } from "./known-members.ts";
+import type { HeldPorts, Look, MemberStatus } from "./look.ts";
 import { type Observation, type ObservedMember, SEEN_STEP_MS } from "./observation.ts";
+import { readFindings, type Subject } from "./read-findings.ts";
 
 /** A member or a majority counts as gone after this long, so that a restart changes nothing. */
 export const SILENCE_MS = 20_000;
 
-export interface Look {
-  /** The `url` of each is one of the `addresses` of a known member, or of a member in another answer. */
-  readonly answers: readonly PeerAnswer[];
-  /** The addresses that demanded a client certificate. That is no answer, but no silence either. */
-  readonly locked?: readonly string[];
-  /** The versions of etcd that some addresses have named. The others keep theirs. */
-  readonly versions?: ReadonlyMap<string, string>;
-  /** Whether another token has founded the cluster that `findCandidate` returns. */
-  readonly isClaimed?: boolean;
-  /** Set if the token's owner has looked. With `any`, the owner vouches for whichever cluster answers. */
-  readonly sync?: "own" | "any";
-  /** When the look began, in milliseconds since 1970. */
-  readonly now: number;
-}
-
 /** What one look passes to the next. It is not stored, because a short silence is not worth a write. */
 export interface LookMemory {
-  /** Since when each address has not answered for the cluster. */
+  /** The tick since which each address has not answered for the cluster. */
   readonly silentSince: ReadonlyMap<string, number>;
-  /** Since when no list has been believed. */
+  /** The tick since which the cluster has not been seen. */
   readonly lostSince?: number | undefined;
-  /** When a list was last believed. */
+  /** When it was last seen, in milliseconds since 1970. */
   readonly seenAt?: number | undefined;
+  readonly held?: HeldPorts | undefined;
 }
 
 export interface Observed {
@@ -47,165 +39,198 @@ export interface Observed {
   readonly observation: Observation | undefined;
   readonly memory: LookMemory;
   /** What this look has found, even if the observation does not say so yet. */
-  readonly outcome: Observation["state"];
+  readonly outcome: State;
+}
+
+type State = Observation["state"];
+
+/** The members that a look is about, and what it has found at their addresses. */
+interface Reading extends Subject {
+  readonly findings: ReadonlyMap<string, Finding>;
 }
 
 const NO_MEMORY: LookMemory = { silentSince: new Map() };
 const UNSEEN: Observation = { state: "silent", members: [], reached: [], down: [], foreign: [], absent: [] };
 
 export function observe(cluster: Followed, look: Look, last = NO_MEMORY): Observed {
-  const { now } = look;
+  const { now, tick = now } = look;
   const stored = cluster.observation;
-  const running = look.answers.filter(isRunning);
-  const before = listKnownMembers(cluster);
-  const choice = chooseView(cluster, before, running, look);
-  const view = choice === "superseded" ? undefined : choice;
-  const known = view
-    ? listKnownMembers(cluster, view.members.toSorted(compareMembers).map(withHexId))
-    : before;
-  const { present, strangers } = sortAnswers(cluster, known, running, view);
+  const candidate = findCandidate(cluster, listKnownMembers(cluster), look.answers.filter(isRunning));
+  const verdict = look.sync === "any" ? "followed" : candidate && judgeCandidate(cluster, candidate, look);
+  const reading = read(cluster, verdict === "followed" ? candidate : undefined, look);
+  const { view, findings } = reading;
+  const outcome = view ? "seen" : verdict === "superseded" ? verdict : findObstacle(reading);
 
-  const addresses = known.flatMap((member) => member.addresses);
-  const locked = look.locked ?? [];
-  const silent = addresses.filter((url) => !present.has(url) && !locked.includes(url));
+  const silent = [...findings].filter(([, finding]) => finding !== "ours" && finding !== "locked");
   const memory: LookMemory = {
-    silentSince: new Map(silent.map((url) => [url, last.silentSince.get(url) ?? now])),
-    lostSince: view ? undefined : (last.lostSince ?? now),
+    silentSince: new Map(silent.map(([url]) => [url, last.silentSince.get(url) ?? tick])),
+    lostSince: view ? undefined : (last.lostSince ?? tick),
     seenAt: view ? now : last.seenAt,
+    held: look.held,
   };
-  const outcome = view ? "seen" : findObstacle(choice, known, present, locked);
-  // The service may be unable to reach what the owner's machine sees.
-  if (!view && stored?.isSynced && look.sync === undefined) return { observation: stored, memory, outcome };
+  if (!view && stored?.isSynced && look.sync === undefined)
+    return { observation: markStrangers(stored, findings, now), memory, outcome };
 
   const isSynced = look.sync === undefined ? undefined : true;
   // What one place could reach says nothing about the other.
   const old =
-    stored?.isSynced === isSynced ? (stored ?? UNSEEN) : { ...UNSEEN, ...stored, reached: [], down: [] };
-  const isLong = (since = now): boolean => now - since >= SILENCE_MS;
+    stored?.isSynced === isSynced
+      ? (stored ?? UNSEEN)
+      : { ...UNSEEN, ...stored, reached: [], down: [], failing: undefined };
+  const isLong = (since = tick): boolean => tick - since >= SILENCE_MS;
   const state = chooseState(old.state, outcome, isLong(memory.lostSince));
+  // While the cluster itself may only be restarting, no silence counts against a member.
   const isSettled = view !== undefined || state !== "seen";
-  const reached = addresses.filter(
-    (url) => present.has(url) || (old.reached.includes(url) && silent.includes(url)),
-  );
-  const hasGone = (url: string): boolean => isSettled && isLong(memory.silentSince.get(url));
-  const down = reached.filter((url) => !present.has(url) && (old.down.includes(url) || hasGone(url)));
-  // A stranger that has stopped answering leaves a member that is merely down. Without a majority, nobody counts as down,
-  // so the stranger's address would be published again.
-  const isStillForeign = (url: string): boolean =>
-    old.foreign.includes(url) &&
-    !present.has(url) &&
-    !(view && down.includes(url) && !running.some((it) => it.url === url));
+  const conditions = new Map<string, AddressCondition>();
+  for (const [url, finding] of findings) {
+    const before = recallCondition(old, reading, url);
+    const counts = isImmediate(finding) || (isSettled && isLong(memory.silentSince.get(url)));
+    conditions.set(url, counts ? applyFinding(before, finding) : before);
+  }
   const next: Observation = {
     ...old,
-    ...(view && describeView(cluster, { view, before, known, present, look })),
+    ...describeCluster(reading, look),
+    ...toLists(conditions),
     state,
     isSynced,
-    reached,
-    down,
-    foreign: addresses.filter((url) => (strangers.has(url) && state !== "superseded") || isStillForeign(url)),
+    ...(state !== "seen" && { leaderId: undefined }),
+    adoptedAt: view && isAdoption(cluster, view, candidate, look) ? now : old.adoptedAt,
+    offeredId: verdict === "rejected" && old.seenAt !== undefined ? candidate?.clusterId : undefined,
+    confirmedId: view ? undefined : old.confirmedId,
     seenAt: view ? now : (state !== old.state && memory.seenAt) || old.seenAt,
     lostAt: state !== "silent" ? undefined : old.state === "silent" ? old.lostAt : now,
   };
-  return { observation: keepIfSame(stored, next), memory, outcome };
+  return { observation: keepIfSame(stored, withPresentChoice(cluster, next, look)), memory, outcome };
 }
 
-function chooseView(
-  cluster: Followed,
-  known: readonly KnownMember[],
-  running: readonly RunningPeer[],
-  { sync, isClaimed }: Look,
-): Cluster | "superseded" | undefined {
-  if (sync === "any") return findBelieved(cluster, running);
-  const candidate = findCandidate(cluster, known, running);
-  const view = candidate && findBelieved(cluster, candidate.answers);
-  if (view === undefined || candidate?.isNew !== true) return view;
-  // CI founds one cluster after another on the same machines, under the same names. That is no restore.
-  if (isClaimed === true || cluster.observation?.state === "superseded") return "superseded";
-  return candidate.hasSameNames ? view : undefined;
-}
-
-/** Finds the addresses that answer for the token's cluster, and those that belong to another one. */
-function sortAnswers(
-  cluster: Followed,
-  known: readonly KnownMember[],
-  running: readonly RunningPeer[],
-  view: Cluster | undefined,
-): Record<"present" | "strangers", ReadonlySet<string>> {
-  const ownId = view ? formatId(view.clusterId) : getFollowedId(cluster);
-  const present = new Set<string>();
-  const strangers = new Set<string>();
-  for (const answer of ownId === undefined ? [] : running) {
-    const isOwn = formatId(answer.cluster.clusterId) === ownId;
-    if (isOwn && (view === undefined || sharesMajority(view, answer.cluster))) present.add(answer.url);
-    else if (view !== undefined || !mayBeRestored(cluster, known, answer)) strangers.add(answer.url);
+/**
+ * Reads the look with the list that the cluster's majority gives. Where no majority answers, a member with a leader proves
+ * that one is running, so its list will do. A majority without a leader proves nothing.
+ */
+function read(cluster: Followed, candidate: Candidate | undefined, look: Look): Reading {
+  const readWith = (view: Cluster | undefined): Reading => {
+    const subject = { cluster, view, known: describeMembers(cluster, view, look) };
+    return { ...subject, findings: readFindings(subject, look) };
+  };
+  const answers = look.sync === "any" ? look.answers.filter(isRunning) : (candidate?.answers ?? []);
+  const believed = findBelieved(cluster, answers);
+  if (believed !== undefined) {
+    const reading = readWith(believed);
+    return lacksLeader(reading, look) ? readWith(undefined) : reading;
   }
-  return { present, strangers };
+  for (const { url, cluster: view } of candidate?.kinship === undefined && look.clients ? answers : []) {
+    if (view.members.length > MEMBERS_MAX) continue;
+    const reading = readWith(view);
+    if (reading.known.some((it) => it.addresses.includes(url) && serves(it, reading))) return reading;
+  }
+  return readWith(undefined);
 }
 
-function findObstacle(
-  choice: Cluster | "superseded" | undefined,
-  known: readonly KnownMember[],
-  present: ReadonlySet<string>,
-  locked: readonly string[],
-): Observation["state"] {
-  if (choice === "superseded") return choice;
-  const voters = known.filter(({ isVoter }) => isVoter);
-  const alive = voters.filter(({ addresses }) =>
-    addresses.some((url) => present.has(url) || locked.includes(url)),
-  );
-  return locked.length > 0 && isMajority(alive.length, voters.length) ? "locked" : "silent";
+function serves({ observed }: KnownMember, { findings }: Reading): boolean {
+  return (observed?.endpoints ?? []).some((url) => findings.get(url) === "ours");
 }
 
-function chooseState(
-  old: Observation["state"],
-  outcome: Observation["state"],
-  isLongLost: boolean,
-): Observation["state"] {
+/** Whether no voter serves, and so many are known not to that the others are no majority. */
+function lacksLeader(reading: Reading, { clients }: Look): boolean {
+  const { cluster, known, findings } = reading;
+  // A member that restarts without a majority accepts connections, but does not answer them.
+  const isUnfit = (url: string): boolean =>
+    findings.get(url) === "unfit" ||
+    (clients?.get(url)?.type === "mute" && getAddressCondition(cluster.observation, url) !== "unknown");
+  const voters = known.filter(({ isVoter, observed }) => isVoter && observed !== undefined);
+  const unfit = voters.filter(({ observed }) => observed?.endpoints?.some(isUnfit));
+  const isBlocked = unfit.length > 0 && !isMajority(voters.length - unfit.length, voters.length);
+  return isBlocked && !voters.some((member) => serves(member, reading));
+}
+
+/** Says why no list is believed: the cluster runs but hides its list, or it may really have lost its majority. */
+function findObstacle(reading: Reading): "locked" | "silent" {
+  const voters = reading.known.filter(({ isVoter }) => isVoter);
+  const count = (...wanted: Finding[]): number =>
+    voters.filter(({ addresses }) =>
+      addresses.some((url) => wanted.some((it) => it === reading.findings.get(url))),
+    ).length;
+  const isLocked = count("locked") > 0 && isMajority(count("locked", "ours"), voters.length);
+  return isLocked || voters.some((member) => serves(member, reading)) ? "locked" : "silent";
+}
+
+function chooseState(old: State, outcome: State, isLongLost: boolean): State {
   if (outcome === "seen" || outcome === "superseded") return outcome;
   if (old === "seen" && !isLongLost) return old;
   // Nobody has been watching a locked cluster, so we cannot say since when it has been silent.
   return old === "superseded" || old === "locked" ? old : outcome;
 }
 
-interface Sighting {
-  readonly view: Cluster;
-  readonly before: readonly KnownMember[];
-  readonly known: readonly KnownMember[];
-  readonly present: ReadonlySet<string>;
-  readonly look: Look;
+/** Returns an address's condition before this look. */
+function recallCondition(old: Observation, reading: Reading, url: string): AddressCondition {
+  const { cluster, view, known, findings } = reading;
+  const condition = getAddressCondition(old, url);
+  const member = known.find(({ addresses }) => addresses.includes(url))?.observed;
+  if (condition === "absent" && view && findings.get(url) !== "missing") return "unknown";
+  if (condition !== "unknown" || member === undefined) return condition;
+  // A member that was moved has answered before, so its silence at the new address counts.
+  const earlier =
+    listKnownMembers(cluster).find(({ observed }) => observed?.id === member.id)?.addresses ?? [];
+  const hasMoved = earlier.every((it) => !known.some(({ addresses }) => addresses.includes(it)));
+  const left = hasMoved ? earlier.map((it) => getAddressCondition(old, it)) : [];
+  return left.find((it) => it === "answers" || it === "down") ?? "unknown";
 }
 
-function describeView(
-  cluster: Followed,
-  { view, before, known, present, look }: Sighting,
-): Pick<Observation, "clusterId" | "members" | "unlistedCount" | "absent"> {
-  const members = known.flatMap((member): ObservedMember | readonly [] => {
-    if (member.observed === undefined) return [];
-    const { id, name, peerUrls, clientUrls, isLearner } = member.observed;
-    const same = before.find(({ observed }) => observed?.id === id);
-    const previous =
-      same ?? before.find(({ addresses }) => addresses.some((url) => member.addresses.includes(url)));
-    const named = member.addresses.map((url) => look.versions?.get(url)).find((it) => it !== undefined);
-    const version = named ?? same?.observed?.version;
-    return {
-      id,
-      name,
-      peerUrls,
-      clientUrls,
-      isLearner,
-      version,
-      presentPort: findPresentPort(cluster, previous, member),
-    };
+/** The service may be unable to reach what the owner's machine sees, so it only corrects a sync that has stopped. */
+function markStrangers(stored: Observation, findings: Reading["findings"], now: number): Observation {
+  const found = [...findings.keys()].filter(
+    (url) => findings.get(url) === "other" && !stored.foreign.includes(url),
+  );
+  const isStale = now - (stored.seenAt ?? 0) > STALE_MS;
+  return isStale && found.length > 0 ? { ...stored, foreign: [...stored.foreign, ...found] } : stored;
+}
+
+function isAdoption(cluster: Followed, view: Cluster, candidate: Candidate | undefined, look: Look): boolean {
+  const { members = [], confirmedId } = cluster.observation ?? {};
+  if (look.sync === "any" || candidate?.clusterId === confirmedId) return false;
+  // `--force-new-cluster` keeps the ID. Any other cluster passes through two voters on its way from three to one.
+  const hasCollapsed =
+    members.filter(({ isLearner }) => !isLearner).length >= 3 && listVoters(view).length === 1;
+  return hasCollapsed || (candidate?.kinship !== undefined && getFollowedId(cluster) !== undefined);
+}
+
+function describeCluster({ cluster, view, known, findings }: Reading, look: Look): Partial<Observation> {
+  const findStatus = ({ endpoints = [] }: ObservedMember): MemberStatus | undefined =>
+    endpoints
+      .filter((url) => findings.get(url) === "ours" || findings.get(url) === "unfit")
+      .map((url) => look.clients?.get(url))
+      .find((answer) => answer?.type === "status");
+  const members = known.flatMap(({ observed, addresses }): ObservedMember | readonly [] => {
+    if (observed === undefined) return [];
+    const status = findStatus(observed);
+    const named = view && addresses.map((url) => look.versions?.get(url)).find((it) => it !== undefined);
+    const version = status?.version ?? named ?? observed.version;
+    return { ...observed, version, dbBytes: status?.dbBytes ?? observed.dbBytes };
   });
-  const unlistedCount = view.members.length - members.length;
-  // If the cluster has members that we could not match, a listed one may be among them under another name and URL.
-  const missing = known.filter(({ observed }) => observed === undefined && unlistedCount === 0);
+  if (view === undefined) return { members };
+  const statuses = members.map(findStatus).filter((status) => status !== undefined);
+  const led = statuses.filter(({ leaderId }) => leaderId !== undefined);
+  // During an election, or while a member restarts, what we knew stays.
+  const kept = statuses.length > 0 ? cluster.observation : undefined;
+  const alarms = led[0]?.alarms ?? kept?.alarms;
+  const unlisted = view.members.filter(({ id }) => !members.some((member) => member.id === formatId(id)));
   return {
     clusterId: formatId(view.clusterId),
     members,
-    unlistedCount: unlistedCount || undefined,
-    absent: missing.flatMap(({ addresses }) => addresses).filter((url) => !present.has(url)),
+    unlistedCount: unlisted.length || undefined,
+    unlistedVoterCount: unlisted.filter(({ isLearner }) => !isLearner).length || undefined,
+    leaderId: led[0]?.leaderId ?? kept?.leaderId,
+    alarms: alarms?.length ? alarms.map(({ member, type }) => ({ member, type })) : undefined,
   };
+}
+
+/** Notes the scheme and the port that clients get now, so that the next change of a member cannot take them away. */
+function withPresentChoice(cluster: Followed, observation: Observation, { clientPort }: Look): Observation {
+  if (observation.seenAt === undefined) return observation;
+  const { published } = sortObservedTargets(toPublishedCluster({ ...cluster, observation }), clientPort);
+  const scheme = published.find(({ endpoints }) => endpoints.length > 0)?.endpoints[0]?.scheme;
+  if (scheme === undefined) return observation;
+  return { ...observation, scheme, port: selectSharedEndpoints(published, observation.port)[0]?.port };
 }
 
 function keepIfSame(stored: Observation | undefined, next: Observation): Observation | undefined {
@@ -214,17 +239,21 @@ function keepIfSame(stored: Observation | undefined, next: Observation): Observa
   return isDue || summarize(old) !== summarize(next) ? next : stored;
 }
 
-/** A store or another version may have changed the order of the fields. */
+/** The fields whose change is worth a write. Naming them also fixes their order, which a store may have changed. */
+const NOTABLE_FIELDS =
+  `state isSynced clusterId unlistedCount unlistedVoterCount reached down foreign absent failing
+  scheme port leaderId alarms member type adoptedAt offeredId confirmedId
+  members id name peerUrls clientUrls isLearner version presentPort aliasUrls endpoints hasAddressName`.split(
+    /\s+/,
+  );
+
 function summarize(observation: Observation): string {
-  const { state, isSynced, clusterId, members, unlistedCount, reached, down, foreign, absent } = observation;
-  const rows = members.map((it) => [
-    it.id,
-    it.name,
-    it.peerUrls,
-    it.clientUrls,
-    it.isLearner,
-    it.version,
-    it.presentPort,
-  ]);
-  return JSON.stringify([state, isSynced, clusterId, rows, unlistedCount, reached, down, foreign, absent]);
+  return JSON.stringify(observation, NOTABLE_FIELDS);
+}
+
+/** Records the owner's word that the offered cluster is the token's own. The next look then follows it. */
+export function confirmCluster<C extends Followed>(cluster: C, clusterId: string): C | undefined {
+  const { observation } = cluster;
+  if (observation?.offeredId !== clusterId) return undefined;
+  return { ...cluster, observation: { ...observation, confirmedId: clusterId } };
 }

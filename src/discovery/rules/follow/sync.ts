@@ -17,8 +17,9 @@ import {
   listAddresses,
   listKnownMembers,
 } from "./known-members.ts";
+import type { Look } from "./look.ts";
 import type { ObservedMember } from "./observation.ts";
-import { type Look, type Observed, observe } from "./observe.ts";
+import { type Observed, observe } from "./observe.ts";
 
 export interface Synced extends Omit<SyncResult, "status"> {
   /** The input object itself if nothing needs to be stored. */
@@ -50,7 +51,12 @@ export function applySync(
   const observeViews = (chosen: readonly SyncView[]): Observed =>
     observe(
       cluster,
-      { ...toLook(cluster, chosen, wantedId), sync: newId === undefined ? "own" : "any", now },
+      {
+        ...toLook(cluster, chosen, wantedId),
+        sync: newId === undefined ? "own" : "any",
+        now,
+        clientPort: rules.clientPort,
+      },
       { silentSince, lostSince: memory?.lost_since },
     );
   let observed = observeViews(newId === undefined ? views : own);

@@ -9,6 +9,7 @@ export const SAMPLE_SETTINGS: AllSettings = {
   domain: "blue.example.com",
   clientPort: 4001,
   clientScheme: "https",
+  clientHost: "advertised",
   srvName: "main",
   follow: true,
 };
@@ -19,6 +20,7 @@ export const OTHER_SETTINGS: AllSettings = {
   domain: "green.example.com",
   clientPort: 4002,
   clientScheme: "http",
+  clientHost: "peer",
   srvName: "events",
   follow: false,
 };

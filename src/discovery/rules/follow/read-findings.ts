@@ -1,0 +1,98 @@
+/** Says what a look has found at each address of a token's members. Pure. */
+import { type Cluster, isRunning, sharesMajority } from "#etcd-api/peers/choose-cluster.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { type Finding, getAddressCondition } from "./address-condition.ts";
+import { isOwn } from "./choose-view.ts";
+import { type Followed, getFollowedId, type KnownMember, listKnownMembers } from "./known-members.ts";
+import type { ClientAnswer, Look } from "./look.ts";
+
+export interface Subject {
+  readonly cluster: Followed;
+  /** The list that the token believes after this look, if there is one. */
+  readonly view: Cluster | undefined;
+  readonly known: readonly KnownMember[];
+}
+
+export function readFindings(subject: Subject, look: Look): ReadonlyMap<string, Finding> {
+  const { cluster, view, known } = subject;
+  const ownId = view ? formatId(view.clusterId) : getFollowedId(cluster);
+  const getAnswers = ({ observed }: KnownMember): (ClientAnswer | undefined)[] =>
+    (observed?.endpoints ?? []).map((url) => look.clients?.get(url));
+  const types = new Set(known.flatMap(getAnswers).map((answer) => answer?.type));
+  const others = {
+    answer: types.has("status") || types.has("health"),
+    accept: types.has("status") || types.has("health") || types.has("mute"),
+  };
+  // If the cluster has members that we could not match, a listed one may be among them under another name and URL.
+  const isFullyMatched = view?.members.length === known.filter(({ observed }) => observed).length;
+
+  const findings = new Map<string, Finding>();
+  for (const member of known) {
+    const clients = getAnswers(member);
+    const isClosed = clients.length > 0 && clients.every((answer) => answer?.type === "refused");
+    const peers = member.addresses.map((url): Finding => {
+      const finding = ownId === undefined ? undefined : readPeer(subject, look, url);
+      if (finding !== undefined) return finding;
+      if (member.observed === undefined && isFullyMatched) return "missing";
+      if (look.locked?.includes(url)) return "locked";
+      if (look.unasked?.includes(url)) return "unclear";
+      return isClosed && look.refused?.includes(url) ? "closed" : "silent";
+    });
+    for (const [at, url] of (member.observed?.endpoints ?? []).entries()) {
+      const canVouch = mayVouch(cluster, member, peers, url);
+      findings.set(
+        url,
+        readClient(clients[at], { ownId, canVouch, isForeign: peers.includes("other"), others }),
+      );
+    }
+    for (const [at, url] of member.addresses.entries()) findings.set(url, peers[at] ?? "unclear");
+  }
+  return findings;
+}
+
+function readPeer({ cluster, view }: Subject, look: Look, url: string): "ours" | "other" | undefined {
+  const answer = look.answers.find((each) => each.url === url);
+  if (answer === undefined || !isRunning(answer)) return undefined;
+  const isOurs = view
+    ? answer.cluster.clusterId === view.clusterId && sharesMajority(view, answer.cluster)
+    : isOwn(cluster, listKnownMembers(cluster), answer);
+  if (!isOurs) return "other";
+  // A removed member can still start from its old disk, and only the cluster's list can take it back.
+  return view || getAddressCondition(cluster.observation, url) !== "absent" ? "ours" : undefined;
+}
+
+/**
+ * The health check names no cluster, so it only counts while the peer port is ours. If another cluster has had only the
+ * client port, it may still have it, until our member has been away and has come back.
+ */
+function mayVouch(
+  { observation }: Followed,
+  member: KnownMember,
+  peers: readonly Finding[],
+  url: string,
+): boolean {
+  const hasStayed = member.addresses.some((it) => getAddressCondition(observation, it) === "answers");
+  if (hasStayed && getAddressCondition(observation, url) === "stranger") return false;
+  return peers.includes("ours") || peers.includes("locked");
+}
+
+interface ClientContext {
+  readonly ownId: string | undefined;
+  readonly canVouch: boolean;
+  /** Whether the peer port has shown another cluster, which may even have our ID. */
+  readonly isForeign: boolean;
+  /** What the client ports of the whole cluster do. If all of them treat us alike, that is probably a firewall. */
+  readonly others: { readonly answer: boolean; readonly accept: boolean };
+}
+
+function readClient(answer: ClientAnswer | undefined, context: ClientContext): Finding {
+  const { ownId, canVouch, isForeign, others } = context;
+  if (isForeign) return "unclear";
+  if (answer?.type === "status") {
+    if (answer.clusterId !== ownId) return "other";
+    return answer.leaderId === undefined ? "unfit" : "ours";
+  }
+  if (answer?.type === "health" && canVouch) return answer.hasLeader ? "ours" : "unfit";
+  if (answer?.type === "mute") return others.answer ? "unfit" : "refused";
+  return answer?.type === "refused" && others.accept ? "refused" : "unclear";
+}
