@@ -11,9 +11,8 @@ import type { Scheme } from "../rules/cluster.ts";
 import {
   type ClientTarget,
   findServerScheme,
-  listClientTargets,
   selectSharedEndpoints,
-  sortObservedTargets,
+  sortClientTargets,
 } from "../rules/dns/client-targets.ts";
 import type { ClientName, PublishedCluster, RRset, Srv } from "../rules/dns/dns-records.ts";
 import { CLIENT_LABEL, DOMAIN_LENGTH_MAX, isHostLabel } from "../rules/dns/domain-name.ts";
@@ -201,10 +200,7 @@ function listClients(cluster: PublishedCluster, servers: readonly Server[], site
     clients.push({ hostName, hasOwnName: !used.has(hostName), ...common });
     used.set(hostName, addresses);
   };
-  const { published, otherScheme, resting } =
-    cluster.clients === undefined
-      ? { published: listClientTargets(cluster, site.clientPort), otherScheme: [], resting: [] }
-      : sortObservedTargets(cluster, site.clientPort);
+  const { published, otherScheme, resting } = sortClientTargets(cluster, site.clientPort);
   for (const target of published) add(target, true);
   for (const target of [...otherScheme, ...resting]) add(target, false);
   return clients;

@@ -1,89 +1,66 @@
 /** One look: asks the members that a token knows, then those that they name, and then their client ports. */
-import { isRunning, listPeerUrls } from "#etcd-api/peers/choose-cluster.ts";
+import { type Cluster, isRunning, listPeerUrls } from "#etcd-api/peers/choose-cluster.ts";
 import {
+  type Candidate,
   findBelieved,
   findCandidate,
   listFurtherAddresses,
   MEMBERS_MAX,
 } from "../rules/follow/choose-view.ts";
 import { describeMembers, listNamesToCompare } from "../rules/follow/describe-members.ts";
-import { type Followed, getFollowedId, listKnownMembers } from "../rules/follow/known-members.ts";
-import type { ClientAnswer, HeldPorts, Hold, Look } from "../rules/follow/look.ts";
+import {
+  type Followed,
+  getFollowedId,
+  type KnownMember,
+  listKnownMembers,
+} from "../rules/follow/known-members.ts";
+import type { ClientAnswer, Look } from "../rules/follow/look.ts";
 import type { LookMemory } from "../rules/follow/observe.ts";
 import type { FoundedClusters } from "./founded-clusters.ts";
+import { HeldPorts } from "./held-ports.ts";
 import type { PeerAsker } from "./peer-asker.ts";
-
-/** A port that logs each of our attempts is only asked this often, unless its member has been away. */
-const HOLD_MS = 24 * 3_600_000;
 
 export interface LookTools {
   readonly asker: Pick<PeerAsker, keyof PeerAsker>;
   readonly founded: Pick<FoundedClusters, "find">;
-  /** Whether to ask an address for its version too. */
+  /** Whether to ask a peer address for its version, if Status does not give it. */
   readonly needsVersion: (address: string) => boolean;
   readonly memory: LookMemory | undefined;
+}
+
+interface Visit extends LookTools {
+  readonly cluster: Followed;
+  readonly held: HeldPorts;
 }
 
 /** Returns undefined if the service may ask none of the members. @throws EnvironmentError for a failure of our own. */
 export async function lookAtCluster(
   cluster: Followed,
-  { asker, founded, needsVersion, memory }: LookTools,
+  tools: LookTools,
   moment: Pick<Look, "now" | "tick" | "clientPort">,
 ): Promise<Look | undefined> {
+  const { asker, needsVersion, memory } = tools;
   const { answers, locked, refused, unasked, versions } = asker;
-  const holds = new Holds(memory?.held, moment.tick ?? moment.now);
-  const askPeers = async (addresses: readonly string[]): Promise<void> => {
-    const held = addresses.filter((url) => holds.recall(url) !== undefined);
-    await asker.askForMembers(addresses.filter((url) => !held.includes(url)));
-    for (const url of locked) holds.note(url, "locked");
-    locked.push(...held.filter((url) => !locked.includes(url)));
-  };
-  const known = listKnownMembers(cluster);
-  await askPeers(known.slice(0, MEMBERS_MAX).flatMap(({ addresses }) => addresses));
+  const visit = { ...tools, cluster, held: new HeldPorts(memory?.held, moment.tick ?? moment.now) };
+  const candidate = await askPeers(visit);
   if (answers.length === 0 && locked.length === 0) return undefined;
-  const first = findCandidate(cluster, known, answers.filter(isRunning));
-  if (first !== undefined) await askPeers(listFurtherAddresses(cluster, first).slice(0, MEMBERS_MAX));
 
-  const candidate = first && findCandidate(cluster, known, answers.filter(isRunning));
-  const isForeign = candidate?.kinship === "successor" || candidate?.kinship === "neighbour";
-  const believed = candidate && findBelieved(cluster, candidate.answers);
-  // Without a majority, one member's list will do if that member has a leader.
-  const given = believed ?? (candidate?.kinship === undefined ? candidate?.answers[0]?.cluster : undefined);
-  const view = isForeign || (given?.members.length ?? 0) > MEMBERS_MAX ? undefined : given;
-  const names = await lookUpAll(asker, view ? listNamesToCompare(cluster, view) : []);
-  const lists =
-    view === undefined || (view === believed && candidate?.kinship === undefined)
-      ? [view]
-      : [view, undefined];
-  const members = lists.flatMap((list) => describeMembers(cluster, list, { ...moment, names }));
+  const view = candidate && chooseList(cluster, candidate);
+  const names = await lookUp(visit, view ? listNamesToCompare(cluster, view) : []);
+  // Unless the token is sure to take this list, its present members need an answer too.
+  const isSure = candidate?.kinship === undefined && view === findBelieved(cluster, candidate?.answers ?? []);
+  const lists = new Set(isSure ? [view] : [view, undefined]);
+  const members = [...lists].flatMap((list) => describeMembers(cluster, list, { ...moment, names }));
+  const clients = await askClientPorts(visit, members, candidate);
 
-  // Another cluster's port has its own answer, even at the same URL.
-  const clusterId = candidate?.clusterId ?? getFollowedId(cluster);
-  const wasSilent = (url: string): boolean => memory?.silentSince.has(url) === true;
-  const asked = new Map<string, Promise<ClientAnswer>>();
-  for (const { addresses, observed } of members) {
-    const hasReturned = candidate?.answers.some(({ url }) => addresses.includes(url) && wasSilent(url));
-    for (const url of observed?.endpoints ?? [])
-      asked.getOrInsertComputed(url, () => askClient(asker, holds, url, `${url} ${clusterId}`, hasReturned));
-  }
-  const clients = new Map(
-    await Promise.all([...asked].map(async ([url, answer]) => [url, await answer] as const)),
+  const unread = members.filter(
+    (it) => !it.observed?.endpoints?.some((url) => clients.get(url)?.type === "status"),
   );
-
-  const unversioned: string[] = [];
-  for (const { addresses, observed } of members) {
-    const readable = observed?.endpoints?.filter((url) => clients.get(url)?.type === "status") ?? [];
-    if (readable.length === 0) unversioned.push(...addresses.filter(needsVersion));
-    if (readable.some(wasSilent) && !isForeign) for (const url of addresses) holds.release(url);
-  }
-  await asker.askForVersions(unversioned.filter((url) => candidate?.answers.some((it) => it.url === url)));
-
-  const mayBeFounded =
-    candidate?.kinship !== undefined && candidate.kinship !== "own" && candidate.kinship !== "neighbour";
-  const theirs = mayBeFounded ? candidate.answers[0]?.cluster : undefined;
-  const founder =
-    candidate && theirs && (await founded.find(candidate.clusterId, listPeerUrls(theirs)[0] ?? ""));
-  const isClaimed = founder !== undefined && founder !== cluster.token;
+  const answering = candidate?.answers.map(({ url }) => url) ?? [];
+  await asker.askForVersions(
+    answering.filter((url) => needsVersion(url) && unread.some((it) => it.addresses.includes(url))),
+  );
+  const isClaimed = candidate !== undefined && (await isFoundedByOther(visit, candidate));
   return {
     ...moment,
     answers,
@@ -94,60 +71,77 @@ export async function lookAtCluster(
     names,
     versions,
     isClaimed,
-    held: holds.next,
+    held: visit.held.next,
   };
 }
 
-async function lookUpAll(
-  asker: LookTools["asker"],
-  hosts: readonly string[],
-): Promise<ReadonlyMap<string, readonly string[]>> {
-  const found = await Promise.all(hosts.map(async (host) => [host, await asker.lookUp(host)] as const));
-  return new Map(found.flatMap(([host, addresses]) => (addresses === undefined ? [] : [[host, addresses]])));
+async function askPeers({ cluster, asker, held }: Visit): Promise<Candidate | undefined> {
+  const known = listKnownMembers(cluster);
+  const ask = async (addresses: readonly string[]): Promise<Candidate | undefined> => {
+    const skipped = addresses.filter((url) => held.recall(url) !== undefined);
+    await asker.askForMembers(addresses.filter((url) => !skipped.includes(url)));
+    for (const url of asker.locked) held.note(url, "locked");
+    asker.locked.push(...skipped.filter((url) => !asker.locked.includes(url)));
+    return findCandidate(cluster, known, asker.answers.filter(isRunning));
+  };
+  const first = await ask(known.slice(0, MEMBERS_MAX).flatMap(({ addresses }) => addresses));
+  return first && ask(listFurtherAddresses(cluster, first).slice(0, MEMBERS_MAX));
 }
 
-async function askClient(
-  asker: LookTools["asker"],
-  holds: Holds,
-  url: string,
-  key: string,
-  hasReturned = false,
-): Promise<ClientAnswer> {
-  const held = hasReturned ? undefined : holds.recall(key);
-  if (held === "locked" || held === "closed") return { type: held };
-  const answer = await asker.askClientPort(url, held === "health");
-  if (answer.type === "locked" || answer.type === "closed" || answer.type === "health")
-    holds.note(key, answer.type);
-  return answer;
+/** Returns the list whose members the token may come to stand for. */
+function chooseList(cluster: Followed, { kinship, answers }: Candidate): Cluster | undefined {
+  if (kinship === "successor" || kinship === "neighbour") return undefined;
+  // Without a majority, one of our members' lists will do if that member has a leader.
+  const single = answers.find((it) => kinship === undefined && it.cluster.members.length <= MEMBERS_MAX);
+  return findBelieved(cluster, answers) ?? single?.cluster;
 }
 
-/** Passes the held ports from one look to the next. A port that a look does not mention is forgotten. */
-class Holds {
-  readonly next = new Map<string, Hold>();
-  readonly #last: HeldPorts | undefined;
-  readonly #tick: number;
+async function lookUp({ asker }: Visit, hosts: readonly string[]): Promise<Map<string, readonly string[]>> {
+  const names = new Map<string, readonly string[]>();
+  const lookUps = hosts.slice(0, 2 * MEMBERS_MAX).map(async (host) => {
+    const addresses = await asker.lookUp(host);
+    if (addresses !== undefined) names.set(host, addresses);
+  });
+  await Promise.all(lookUps);
+  return names;
+}
 
-  constructor(last: HeldPorts | undefined, tick: number) {
-    this.#last = last;
-    this.#tick = tick;
-  }
+/** A member that has been away may have come back with other settings, so both its ports are then asked again. */
+async function askClientPorts(
+  { cluster, asker, held, memory }: Visit,
+  members: readonly KnownMember[],
+  candidate: Candidate | undefined,
+): Promise<Map<string, ClientAnswer>> {
+  const wasSilent = (url: string): boolean => memory?.silentSince.has(url) === true;
+  const owners = new Map(
+    members.flatMap((it) => it.observed?.endpoints?.map((url) => [url, it] as const) ?? []),
+  );
+  const clients = new Map<string, ClientAnswer>();
+  const asked = [...owners].map(async ([url, { addresses }]) => {
+    // What one cluster has answered at this URL says nothing about the next one.
+    const key = `${url} ${candidate?.clusterId ?? getFollowedId(cluster)}`;
+    const isBack = candidate?.answers.some((it) => addresses.includes(it.url) && wasSilent(it.url));
+    const last = isBack && candidate?.kinship === undefined ? undefined : held.recall(key);
+    const answer: ClientAnswer =
+      last === "locked" || last === "closed"
+        ? { type: last }
+        : await asker.askClientPort(url, last === "health");
+    held.note(key, answer.type);
+    clients.set(url, answer);
+    const serves =
+      answer.type === "status" &&
+      answer.leaderId !== undefined &&
+      answer.clusterId === getFollowedId(cluster);
+    if (serves && wasSilent(url)) for (const address of addresses) held.next.delete(address);
+  });
+  await Promise.all(asked);
+  return clients;
+}
 
-  /** Returns the port's last answer if it is still held. */
-  recall(key: string): ClientAnswer["type"] | undefined {
-    const hold = this.#last?.get(key);
-    if (hold === undefined || hold.until <= this.#tick) return undefined;
-    this.next.set(key, hold);
-    return hold.type;
-  }
-
-  note(key: string, type: ClientAnswer["type"]): void {
-    if (this.next.get(key)?.type === type) return;
-    // A member that is stopping also closes a connection, so that only counts the second time.
-    const isFirstClose = type === "closed" && this.#last?.get(key)?.type !== type;
-    this.next.set(key, { type, until: this.#tick + (isFirstClose ? 0 : HOLD_MS) });
-  }
-
-  release(key: string): void {
-    this.next.delete(key);
-  }
+async function isFoundedByOther({ cluster, founded }: Visit, candidate: Candidate): Promise<boolean> {
+  const { clusterId, kinship, answers } = candidate;
+  if (kinship === undefined || kinship === "own" || kinship === "neighbour" || answers[0] === undefined)
+    return false;
+  const founder = await founded.find(clusterId, listPeerUrls(answers[0].cluster)[0] ?? "");
+  return founder !== undefined && founder !== cluster.token;
 }

@@ -21,8 +21,8 @@ export interface ClientTarget {
   readonly hasAddressName?: boolean | undefined;
 }
 
-/** The targets of an observed cluster. Each member is in one of the lists. */
-export interface ObservedTargets {
+/** Each member is in one of these lists. Until its cluster has been observed, that is the first. */
+export interface SortedTargets {
   readonly published: readonly ClientTarget[];
   /** These do not offer the scheme of the others. */
   readonly otherScheme: readonly ClientTarget[];
@@ -43,8 +43,19 @@ export function listClientTargets(
   cluster: PublishedCluster,
   clientPort: number | undefined,
 ): readonly ClientTarget[] {
-  const { members, clients, hasReported } = cluster;
-  if (clients !== undefined) return sortObservedTargets(cluster, clientPort).published;
+  return sortClientTargets(cluster, clientPort).published;
+}
+
+export function sortClientTargets(cluster: PublishedCluster, clientPort: number | undefined): SortedTargets {
+  if (cluster.clients !== undefined) return sortObservedTargets(cluster, clientPort);
+  return { published: listUnobservedTargets(cluster, clientPort), otherScheme: [], resting: [] };
+}
+
+function listUnobservedTargets(
+  cluster: PublishedCluster,
+  clientPort: number | undefined,
+): readonly ClientTarget[] {
+  const { members, hasReported } = cluster;
   const scheme = findServerScheme(cluster);
   const guessPort = createGuess(cluster, clientPort);
   const serving = hasReported ? members.filter(({ isLearner, name }) => !isLearner && name !== "") : members;
@@ -64,7 +75,7 @@ export function listClientTargets(
 export function sortObservedTargets(
   cluster: PublishedCluster,
   clientPort: number | undefined,
-): ObservedTargets {
+): SortedTargets {
   const { members, clients = [], resting = [] } = cluster;
   const guessPort = createGuess(cluster, clientPort);
   const toTargets = (entries: readonly ClientEntry[], scheme: Scheme | undefined): ClientTarget[] =>

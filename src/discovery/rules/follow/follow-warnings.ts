@@ -5,9 +5,9 @@ import { toIsoTime } from "#lib/time/format-time.ts";
 import { truncate } from "#lib/truncate.ts";
 import {
   type ClientTarget,
-  listClientTargets,
+  type SortedTargets,
   selectSharedEndpoints,
-  sortObservedTargets,
+  sortClientTargets,
 } from "../dns/client-targets.ts";
 import { toPublishedCluster } from "../dns/dns-records.ts";
 import { type Endpoint, parseEndpoints } from "../dns/endpoint.ts";
@@ -26,19 +26,19 @@ const QUOTED_LENGTH_MAX = 300;
 /** An adoption is mentioned for this long. */
 const ADOPTION_MS = 7 * 24 * 3_600_000;
 
-export function findFollowWarnings(rules: Rules, cluster: Followed): string[] {
+export function findFollowWarnings({ clientPort }: Rules, cluster: Followed): string[] {
+  const targets = sortClientTargets(toPublishedCluster(cluster), clientPort);
   return [
-    ...findGuessWarnings(rules, cluster),
+    ...findGuessWarnings(cluster, targets.published),
     ...findStateWarnings(cluster),
     ...findMemberWarnings(cluster),
     ...findEndpointWarnings(cluster),
-    ...findLeftOutWarnings(rules, cluster),
+    ...findLeftOutWarnings(cluster, targets),
   ];
 }
 
-function findGuessWarnings({ clientPort }: Rules, cluster: Followed): string[] {
+function findGuessWarnings(cluster: Followed, targets: readonly ClientTarget[]): string[] {
   if (cluster.needsConvention !== true) return [];
-  const targets = listClientTargets(toPublishedCluster(cluster), clientPort);
   const lacking = targets.filter(
     ({ endpoints, listed }) => endpoints.length === 0 && parseEndpoints(listed?.peerUrls ?? []).length > 0,
   );
@@ -116,10 +116,8 @@ function findEndpointWarnings(cluster: Followed): string[] {
   ].filter((warning) => warning !== undefined);
 }
 
-function findLeftOutWarnings({ clientPort }: Rules, cluster: Followed): string[] {
-  const { members, scheme, port } = cluster.observation ?? {};
-  if (members === undefined || members.length < 2) return [];
-  const { published, otherScheme } = sortObservedTargets(toPublishedCluster(cluster), clientPort);
+function findLeftOutWarnings(cluster: Followed, { published, otherScheme }: SortedTargets): string[] {
+  const { members = [], scheme, port } = cluster.observation ?? {};
   const shared = selectSharedEndpoints(published, port);
   const apart = published.filter(
     ({ endpoints }) => endpoints.length > 0 && !endpoints.some((it) => shared.includes(it)),

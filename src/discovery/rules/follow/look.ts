@@ -43,7 +43,7 @@ export interface Hold {
   readonly until: number;
 }
 
-export type HeldPorts = ReadonlyMap<string, Hold>;
+export type Holds = ReadonlyMap<string, Hold>;
 
 export interface Look {
   /** The `url` of each is one of the `addresses` of a known member, or of a member in another answer. */
@@ -59,7 +59,7 @@ export interface Look {
   /** The addresses of the members' host names, by name in lower case. A name whose lookup has failed is missing. */
   readonly names?: ReadonlyMap<string, readonly string[]>;
   /** The ports that are not asked again for now. It only passes through to the next look. */
-  readonly held?: HeldPorts;
+  readonly held?: Holds;
   /** `--dns-client-port`, if it is set. */
   readonly clientPort?: number | undefined;
   /** The versions of etcd that some peer addresses have named. The others keep theirs. */

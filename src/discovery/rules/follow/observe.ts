@@ -1,24 +1,21 @@
 /** The rule that turns one look at a cluster into its token's next observation. Pure. */
 import { type Cluster, isRunning, listVoters } from "#etcd-api/peers/choose-cluster.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import { isMajority } from "#lib/quorum.ts";
 import { selectSharedEndpoints, sortObservedTargets } from "../dns/client-targets.ts";
 import { toPublishedCluster } from "../dns/dns-records.ts";
 import {
   type AddressCondition,
   applyFinding,
-  type Finding,
   getAddressCondition,
   isImmediate,
   toLists,
 } from "./address-condition.ts";
-import { type Candidate, findBelieved, findCandidate, judgeCandidate, MEMBERS_MAX } from "./choose-view.ts";
+import { type Candidate, findCandidate, judgeCandidate } from "./choose-view.ts";
 import { STALE_MS } from "./condition.ts";
-import { describeMembers } from "./describe-members.ts";
-import { type Followed, getFollowedId, type KnownMember, listKnownMembers } from "./known-members.ts";
-import type { HeldPorts, Look, MemberStatus } from "./look.ts";
+import { type Followed, getFollowedId, listKnownMembers } from "./known-members.ts";
+import type { Holds, Look, MemberStatus } from "./look.ts";
 import { type Observation, type ObservedMember, SEEN_STEP_MS } from "./observation.ts";
-import { readFindings, type Subject } from "./read-findings.ts";
+import { findObstacle, type Reading, readLook } from "./read-look.ts";
 
 /** A member or a majority counts as gone after this long, so that a restart changes nothing. */
 export const SILENCE_MS = 20_000;
@@ -31,7 +28,7 @@ export interface LookMemory {
   readonly lostSince?: number | undefined;
   /** When it was last seen, in milliseconds since 1970. */
   readonly seenAt?: number | undefined;
-  readonly held?: HeldPorts | undefined;
+  readonly held?: Holds | undefined;
 }
 
 export interface Observed {
@@ -44,11 +41,6 @@ export interface Observed {
 
 type State = Observation["state"];
 
-/** The members that a look is about, and what it has found at their addresses. */
-interface Reading extends Subject {
-  readonly findings: ReadonlyMap<string, Finding>;
-}
-
 const NO_MEMORY: LookMemory = { silentSince: new Map() };
 const UNSEEN: Observation = { state: "silent", members: [], reached: [], down: [], foreign: [], absent: [] };
 
@@ -57,7 +49,7 @@ export function observe(cluster: Followed, look: Look, last = NO_MEMORY): Observ
   const stored = cluster.observation;
   const candidate = findCandidate(cluster, listKnownMembers(cluster), look.answers.filter(isRunning));
   const verdict = look.sync === "any" ? "followed" : candidate && judgeCandidate(cluster, candidate, look);
-  const reading = read(cluster, verdict === "followed" ? candidate : undefined, look);
+  const reading = readLook(cluster, verdict === "followed" ? candidate : undefined, look);
   const { view, findings } = reading;
   const outcome = view ? "seen" : verdict === "superseded" ? verdict : findObstacle(reading);
 
@@ -101,57 +93,6 @@ export function observe(cluster: Followed, look: Look, last = NO_MEMORY): Observ
     lostAt: state !== "silent" ? undefined : old.state === "silent" ? old.lostAt : now,
   };
   return { observation: keepIfSame(stored, withPresentChoice(cluster, next, look)), memory, outcome };
-}
-
-/**
- * Reads the look with the list that the cluster's majority gives. Where no majority answers, a member with a leader proves
- * that one is running, so its list will do. A majority without a leader proves nothing.
- */
-function read(cluster: Followed, candidate: Candidate | undefined, look: Look): Reading {
-  const readWith = (view: Cluster | undefined): Reading => {
-    const subject = { cluster, view, known: describeMembers(cluster, view, look) };
-    return { ...subject, findings: readFindings(subject, look) };
-  };
-  const answers = look.sync === "any" ? look.answers.filter(isRunning) : (candidate?.answers ?? []);
-  const believed = findBelieved(cluster, answers);
-  if (believed !== undefined) {
-    const reading = readWith(believed);
-    return lacksLeader(reading, look) ? readWith(undefined) : reading;
-  }
-  for (const { url, cluster: view } of candidate?.kinship === undefined && look.clients ? answers : []) {
-    if (view.members.length > MEMBERS_MAX) continue;
-    const reading = readWith(view);
-    if (reading.known.some((it) => it.addresses.includes(url) && serves(it, reading))) return reading;
-  }
-  return readWith(undefined);
-}
-
-function serves({ observed }: KnownMember, { findings }: Reading): boolean {
-  return (observed?.endpoints ?? []).some((url) => findings.get(url) === "ours");
-}
-
-/** Whether no voter serves, and so many are known not to that the others are no majority. */
-function lacksLeader(reading: Reading, { clients }: Look): boolean {
-  const { cluster, known, findings } = reading;
-  // A member that restarts without a majority accepts connections, but does not answer them.
-  const isUnfit = (url: string): boolean =>
-    findings.get(url) === "unfit" ||
-    (clients?.get(url)?.type === "mute" && getAddressCondition(cluster.observation, url) !== "unknown");
-  const voters = known.filter(({ isVoter, observed }) => isVoter && observed !== undefined);
-  const unfit = voters.filter(({ observed }) => observed?.endpoints?.some(isUnfit));
-  const isBlocked = unfit.length > 0 && !isMajority(voters.length - unfit.length, voters.length);
-  return isBlocked && !voters.some((member) => serves(member, reading));
-}
-
-/** Says why no list is believed: the cluster runs but hides its list, or it may really have lost its majority. */
-function findObstacle(reading: Reading): "locked" | "silent" {
-  const voters = reading.known.filter(({ isVoter }) => isVoter);
-  const count = (...wanted: Finding[]): number =>
-    voters.filter(({ addresses }) =>
-      addresses.some((url) => wanted.some((it) => it === reading.findings.get(url))),
-    ).length;
-  const isLocked = count("locked") > 0 && isMajority(count("locked", "ours"), voters.length);
-  return isLocked || voters.some((member) => serves(member, reading)) ? "locked" : "silent";
 }
 
 function chooseState(old: State, outcome: State, isLongLost: boolean): State {

@@ -52,21 +52,31 @@ test("client.DOMAIN of a complete open token has the founders' addresses, for 30
   expect((await readStatus()).client_url).toBe(`https://client.${domain}:4001`);
 });
 
+test("client.DOMAIN leaves out a member that has a host name, and the token warns", async () => {
+  const { findAddresses, readStatus } = await open(
+    "member=a=http://10.0.0.1:2380&member=b=http://b.elsewhere.test:2380",
+  );
+  expect(await findAddresses()).toMatchObject([{ address: "10.0.0.1" }]);
+  expect((await readStatus()).warnings).toContainEqual(
+    expect.stringContaining('client.DOMAIN leaves out "b"'),
+  );
+});
+
 test.for([
-  ["b=http://b.elsewhere.test:2380", "a member has the host name b.elsewhere.test"],
-  ["b=http://10.0.0.1:2390", "do not all have the same client port and scheme"],
-] as const)(
-  "client.DOMAIN is not published beside the member %s, and the status says why",
-  async ([member, problem]) => {
-    const { findAddresses, readStatus } = await open(`member=a=http://10.0.0.1:2380&member=${member}`);
-    expect(await findAddresses()).toEqual([]);
-    const status = await readStatus();
-    expect([status.client_url, status.client_url_problem]).toEqual([
-      undefined,
-      expect.stringContaining(problem),
-    ]);
-  },
-);
+  ["member=b=http://b.elsewhere.test:2380", "a member has the host name b.elsewhere.test"],
+  [
+    "member=a=http://10.0.0.1:2380&member=b=http://10.0.0.1:2390",
+    "do not all have the same client port and scheme",
+  ],
+] as const)("client.DOMAIN is not published for %s, and the status says why", async ([members, problem]) => {
+  const { findAddresses, readStatus } = await open(members);
+  expect(await findAddresses()).toEqual([]);
+  const status = await readStatus();
+  expect([status.client_url, status.client_url_problem]).toEqual([
+    undefined,
+    expect.stringContaining(problem),
+  ]);
+});
 
 test("a member that has registered as client keeps that name to itself", async () => {
   const { register, findAddresses, readStatus } = await open("size=2&domain=e.example.com");

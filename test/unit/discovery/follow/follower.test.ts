@@ -4,8 +4,8 @@ import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { startService, startStore } from "../support/start-service.ts";
 import { FOLLOW_LOOPBACK, foundCluster, readStatus, startFakeCluster } from "./support/fake-peers.ts";
 
-async function waitUntilSeen(url: string): Promise<TokenStatus> {
-  await expect.poll(async () => (await readStatus(url)).observed?.state).toBe("healthy");
+async function waitUntilSeen(url: string, state = "healthy"): Promise<TokenStatus> {
+  await expect.poll(async () => (await readStatus(url)).observed?.state).toBe(state);
   return readStatus(url);
 }
 
@@ -92,7 +92,7 @@ test("a member that redirects, hangs or answers without end is not believed, and
   Object.assign(flooding ?? {}, {
     respond: (_, response) => void response.write(" ".repeat(1 << 20)),
   } satisfies Partial<typeof elsewhere>);
-  const { observed } = await waitUntilSeen(await foundCluster(service, cluster));
+  const { observed } = await waitUntilSeen(await foundCluster(service, cluster), "degraded");
   expect(observed?.members.map(({ condition }) => condition).join()).toBe(
     "unknown,unknown,unknown,answers,answers,answers,answers",
   );

@@ -1,19 +1,77 @@
-/** Says what a look has found at each address of a token's members. Pure. */
+/** Reads a look: which list the token believes, and what was found at each address of those members. Pure. */
 import { type Cluster, isRunning, sharesMajority } from "#etcd-api/peers/choose-cluster.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { type Finding, getAddressCondition } from "./address-condition.ts";
-import { isOwn } from "./choose-view.ts";
+import { type Candidate, findBelieved, isOwn, MEMBERS_MAX } from "./choose-view.ts";
+import { describeMembers } from "./describe-members.ts";
 import { type Followed, getFollowedId, type KnownMember, listKnownMembers } from "./known-members.ts";
 import type { ClientAnswer, Look } from "./look.ts";
 
-export interface Subject {
+interface Subject {
   readonly cluster: Followed;
   /** The list that the token believes after this look, if there is one. */
   readonly view: Cluster | undefined;
   readonly known: readonly KnownMember[];
 }
 
-export function readFindings(subject: Subject, look: Look): ReadonlyMap<string, Finding> {
+/** The members that a look is about, and what it has found at their addresses. */
+export interface Reading extends Subject {
+  readonly findings: ReadonlyMap<string, Finding>;
+}
+
+/**
+ * Reads the look with the list that the cluster's majority gives. Where no majority answers, a member with a leader proves
+ * that one is running, so its list will do. A majority without a leader proves nothing.
+ */
+export function readLook(cluster: Followed, candidate: Candidate | undefined, look: Look): Reading {
+  const readWith = (view: Cluster | undefined): Reading => {
+    const subject = { cluster, view, known: describeMembers(cluster, view, look) };
+    return { ...subject, findings: readFindings(subject, look) };
+  };
+  const answers = look.sync === "any" ? look.answers.filter(isRunning) : (candidate?.answers ?? []);
+  const believed = findBelieved(cluster, answers);
+  if (believed !== undefined) {
+    const reading = readWith(believed);
+    return lacksLeader(reading, look) ? readWith(undefined) : reading;
+  }
+  for (const { url, cluster: view } of candidate?.kinship === undefined && look.clients ? answers : []) {
+    if (view.members.length > MEMBERS_MAX) continue;
+    const reading = readWith(view);
+    if (reading.known.some((it) => it.addresses.includes(url) && serves(it, reading))) return reading;
+  }
+  return readWith(undefined);
+}
+
+function serves({ observed }: KnownMember, { findings }: Reading): boolean {
+  return (observed?.endpoints ?? []).some((url) => findings.get(url) === "ours");
+}
+
+/** Whether no voter serves, and so many are known not to that the others are no majority. */
+function lacksLeader(reading: Reading, { clients }: Look): boolean {
+  const { cluster, known, findings } = reading;
+  // A member that restarts without a majority accepts connections, but does not answer them.
+  const isUnfit = (url: string): boolean =>
+    findings.get(url) === "unfit" ||
+    (clients?.get(url)?.type === "mute" && getAddressCondition(cluster.observation, url) !== "unknown");
+  const voters = known.filter(({ isVoter, observed }) => isVoter && observed !== undefined);
+  const unfit = voters.filter(({ observed }) => observed?.endpoints?.some(isUnfit));
+  const isBlocked = unfit.length > 0 && !isMajority(voters.length - unfit.length, voters.length);
+  return isBlocked && !voters.some((member) => serves(member, reading));
+}
+
+/** Says why no list is believed: the cluster runs but hides its list, or it may really have lost its majority. */
+export function findObstacle(reading: Reading): "locked" | "silent" {
+  const voters = reading.known.filter(({ isVoter }) => isVoter);
+  const count = (...wanted: Finding[]): number =>
+    voters.filter(({ addresses }) =>
+      addresses.some((url) => wanted.some((it) => it === reading.findings.get(url))),
+    ).length;
+  const isLocked = count("locked") > 0 && isMajority(count("locked", "ours"), voters.length);
+  return isLocked || voters.some((member) => serves(member, reading)) ? "locked" : "silent";
+}
+
+function readFindings(subject: Subject, look: Look): ReadonlyMap<string, Finding> {
   const { cluster, view, known } = subject;
   const ownId = view ? formatId(view.clusterId) : getFollowedId(cluster);
   const getAnswers = ({ observed }: KnownMember): (ClientAnswer | undefined)[] =>
