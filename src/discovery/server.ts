@@ -125,6 +125,7 @@ export async function startServing(
     if (backups !== undefined) parts.defer(() => backups.close());
 
     const metrics = new ServiceMetrics(discovery);
+    if (follower !== undefined) metrics.include(follower.failures.metrics);
     if (store.metrics !== undefined) metrics.include(store.metrics);
     // Open the certificate after the registry, whose lock on the data directory also protects the certificate's files.
     const certificate = await openCertificate(options, logger);
@@ -227,7 +228,7 @@ function hashZoneSettings(options: ServeOptions): string | undefined {
   return hash("sha256", JSON.stringify([VERSION, DNS_TOKEN_TTL_SECONDS, getZoneSettings(options)]));
 }
 
-async function startDns({ options, discovery, metrics, budget, logger }: Core): Promise<DnsServer> {
+async function startDns({ options, discovery, follower, metrics, budget, logger }: Core): Promise<DnsServer> {
   const dns = await DnsServer.start({
     listen: options.listenDns,
     skipsUnusable: options.skipsUnusableDns,
@@ -236,6 +237,7 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
     secondaries: options.dnsSecondaries,
     allowTransfer: options.dnsAllowTransfer,
     tokens: discovery.tokens,
+    onRead: follower && ((token) => follower.noteRead(token)),
     budget,
     cacheBytes: options.memory.dnsCacheBytes,
     logger: logger.child({ caller: "discovery/dns" }),

@@ -1,6 +1,8 @@
 /** Builds the reply for one client, with its ID, question, flags, OPT record and size limit. */
+
 import { Packet } from "dns2";
 import { must } from "#lib/assert.ts";
+import type { Token } from "../rules/cluster.ts";
 import {
   DNS_HEADER_BYTES,
   FLAG,
@@ -21,6 +23,8 @@ export interface DnsAnswer {
   readonly additionalAt: number;
   /** The offset of the SOA serial, which is updated in each reply. 0 without an SOA record. */
   readonly serialAt: number;
+  /** The token that the name belongs to, if any. */
+  readonly token?: Token | undefined;
 }
 
 /** The opcode and RD are copied into every reply (RFC 1035 §4.1.1). */

@@ -1,56 +1,60 @@
-/** Looks at the clusters of complete open and DNS tokens, each at its own pace, and stores what has changed. */
+/** Watches complete open and DNS tokens, looks at their clusters when pace.ts says so, and stores what has changed. */
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { LRUCache } from "lru-cache";
 import type { Logger } from "pino";
 import type { PeerAnswer } from "#etcd-api/peers/choose-cluster.ts";
-import { EnvironmentError } from "#lib/errors.ts";
-import { logBug } from "#lib/log/log-bug.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import type { FollowPolicy } from "../access/follow-policy.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Registry } from "../registry/registry.ts";
-import { isComplete, type OpenCluster, type Token, type TokenCluster } from "../rules/cluster.ts";
+import type { OpenCluster, Token, TokenCluster } from "../rules/cluster.ts";
 import { STALE_MS } from "../rules/follow/condition.ts";
 import { type Followed, isFollowable, listKnownMembers } from "../rules/follow/known-members.ts";
-import type { LookMemory, Observed } from "../rules/follow/observe.ts";
+import type { LookMemory } from "../rules/follow/observe.ts";
+import type { RecordedLook } from "../service/following.ts";
 import { logFailure } from "../service/log-failure.ts";
-import { type ObservedToken, REMEMBERED_MS } from "../service/observed-tokens.ts";
+import type { ObservedToken } from "../service/observed-tokens.ts";
 import type { Discovery } from "../service/service.ts";
 import { FoundedClusters } from "./founded-clusters.ts";
 import { FounderAsker } from "./founder-asker.ts";
 import { lookAtCluster } from "./look-at-cluster.ts";
+import { explainLookFailure, type LookFailure, LookFailures } from "./look-failures.ts";
 import { type Lane, LookSchedule, type Scheduled } from "./look-schedule.ts";
+import {
+  chooseStep,
+  HOUR_MS,
+  isSeenByService,
+  LIVE_INTERVAL_MS,
+  MINUTE_MS,
+  type Pace,
+  type Step,
+} from "./pace.ts";
 import { isAllowed, PeerAsker } from "./peer-asker.ts";
+import { Sweep } from "./sweep.ts";
 
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
 const TICK_MS = 100;
-/** A new cluster is asked this often during its first minute, until all its members have started. */
-const NEW_INTERVAL_MS = 1000;
-const LIVE_INTERVAL_MS = 10_000;
-/** A look that takes longer has waited for a member, so its token leaves the lane of the quick ones. */
-const SLOW_MS = 1000;
-/** A cluster that has lost its majority keeps a lane of its own for this long, because it will probably be back soon. */
-const LOST_MS = 5 * MINUTE_MS;
 /** A member is also asked for its version whenever it comes back. */
 const VERSION_INTERVAL_MS = 5 * MINUTE_MS;
 const LOCK_RETRY_MS = 5000;
-/** Beyond this many tokens, the oldest silent ones are only looked at when somebody reads them. */
-const WATCHES_MAX = 120_000;
-const READS_REMEMBERED_MAX = 10_000;
+/** Beyond this many silent tokens, those that nobody has heard of or asked for the longest are left to the sweep. */
+const SILENT_WATCHES_MAX = 10_000;
+/** A watch without a next look is kept for this long after a read, so that further reads do not ask the ports that it holds back. */
+const READ_REMEMBERED_MS = 2 * HOUR_MS;
+/** The requests of a look at an ordinary cluster. */
+const USUAL_REQUESTS = 6;
+const NEVER = Number.POSITIVE_INFINITY;
+const LONG_AGO = Number.NEGATIVE_INFINITY;
 
 /** A token that is being followed. Its times are from `performance.now`. */
-interface Watch extends Scheduled {
+interface Watch extends Scheduled, Pace {
   readonly token: Token;
-  /** When its cluster was last seen, or else when there was a reason to expect it. The pauses grow from there. */
-  heardAt: number;
-  /** Unless its cluster is seen, looking stops at this time. */
-  until: number;
-  /** Until this time, its members may be starting. */
-  newUntil: number;
+  isBusy: boolean;
+  /** Whether the token has been edited or synced since its last look began. */
+  isEdited: boolean;
   versionsAt: number;
   memory: LookMemory | undefined;
-  isBusy: boolean;
+  /** Why its last look could not be made or stored. */
+  failure: LookFailure | undefined;
 }
 
 export interface FollowerOptions {
@@ -61,30 +65,31 @@ export interface FollowerOptions {
 }
 
 export class Follower {
+  readonly failures: LookFailures;
   readonly #options: FollowerOptions;
   readonly #founded: FoundedClusters;
+  readonly #founders: FounderAsker;
   readonly #watches = new Map<Token, Watch>();
   readonly #schedule = new LookSchedule<Watch>(performance.now());
-  /** When a read last brought a look, or the peers demanded a certificate. */
-  readonly #askedAt = new LRUCache<Token, number>({ max: READS_REMEMBERED_MAX });
-  readonly #founders: FounderAsker;
   readonly #stopping = new AbortController();
   readonly #leading: Promise<void>;
-  /** Only runs while there are watches. */
-  #timer: NodeJS.Timeout | undefined;
-  #sweptAt = performance.now();
-  /** Whether this front end is the one that looks regularly. */
-  #isLeader = false;
+  readonly #tidyTimer = setInterval(() => this.#tidy(), MINUTE_MS).unref();
+  /** Only runs while there is something to do. */
+  #tickTimer: NodeJS.Timeout | undefined;
+  /** The event loop's times as of the last tick. */
+  #loopUse = performance.eventLoopUtilization();
+  /** Only the front end that looks regularly has one. */
+  #sweep: Sweep | undefined;
 
   constructor(options: FollowerOptions) {
     const { tokens, observed } = options.discovery;
     this.#options = options;
+    this.failures = new LookFailures(options.logger);
     this.#founded = new FoundedClusters(options.registry);
     this.#founders = new FounderAsker(options.policy, this.#stopping.signal);
     // Every request in flight listens to this signal.
     setMaxListeners(0, this.#stopping.signal);
     tokens.onChange((change) => this.#onChange(change));
-    tokens.onInterest = (cluster) => this.#onInterest(cluster);
     observed.onLoaded = (token, entry) => this.#resume(token, entry);
     this.#leading = this.#lead();
   }
@@ -96,8 +101,25 @@ export class Follower {
     return permit !== undefined && addresses.some((url) => isAllowed(permit, url));
   }
 
+  /** Somebody has read the token, or one of its names. Every cached DNS answer calls this, so it must be quick. */
+  noteRead(token: Token): void {
+    const watch = this.#watches.get(token) ?? createWatch(token);
+    if (watch.lane !== "silent" && watch.lane !== "sweep") return;
+    const now = performance.now();
+    if (now - watch.askedAt < MINUTE_MS) return;
+    watch.askedBy = "read";
+    watch.askedAt = now;
+    this.#plan(watch, "silent", now);
+  }
+
+  /** Returns a warning if this front end could not make or store its last look at the token. */
+  explainFailure(token: Token): string | undefined {
+    const failure = this.#watches.get(token)?.failure;
+    return failure && explainLookFailure(failure);
+  }
+
   lookNow(token: Token): Promise<unknown> {
-    return this.#look(createWatch(token), "silent", this.#options.discovery.systemNow());
+    return this.#look(createWatch(token), performance.now(), this.#options.discovery.systemNow());
   }
 
   askFounders(cluster: OpenCluster): Promise<readonly PeerAnswer[]> {
@@ -106,11 +128,16 @@ export class Follower {
 
   async close(): Promise<void> {
     this.#stopping.abort();
-    clearInterval(this.#timer);
+    clearInterval(this.#tickTimer);
+    clearInterval(this.#tidyTimer);
     await this.#leading;
   }
 
   // ---- which tokens are watched
+
+  get #isLeader(): boolean {
+    return this.#sweep !== undefined;
+  }
 
   /** Takes the lock whenever it is free, and looks for as long as it has it. */
   async #lead(): Promise<void> {
@@ -121,11 +148,12 @@ export class Follower {
         if (!signal.aborted) logFailure(logger, "lock for looking at clusters", error);
       });
       if (lock !== undefined) {
-        this.#isLeader = true;
-        for (const [token, entry] of this.#options.discovery.observed.list()) this.#resume(token, entry);
         const ended = AbortSignal.any([signal, lock.lost]);
+        this.#sweep = new Sweep(registry, logger, ended);
+        for (const [token, entry] of this.#options.discovery.observed.list()) this.#resume(token, entry);
+        this.#startTicking();
         if (!ended.aborted) await new Promise((resolve) => ended.addEventListener("abort", resolve));
-        this.#isLeader = false;
+        this.#sweep = undefined;
         for (const watch of this.#watches.values()) this.#forget(watch);
         await lock.release();
       }
@@ -133,72 +161,50 @@ export class Follower {
     }
   }
 
+  /** Takes up a cluster that was seen in the last week. A read or the sweep may have come across it first. */
   #resume(token: Token, { state, seenAt }: ObservedToken): void {
-    if (!this.#isLeader || this.#watches.has(token) || state === "superseded") return;
+    const watch = this.#watches.get(token) ?? createWatch(token);
+    if (!this.#isLeader || watch.heardAt !== LONG_AGO || state === "superseded") return;
     const now = performance.now();
     const isLive = state === "healthy" || state === "degraded";
-    const heardAt = isLive ? now : now - Math.max(0, this.#options.discovery.systemNow() - seenAt);
-    this.#plan(this.#watch(token, heardAt, heardAt + REMEMBERED_MS), isLive ? "live" : "silent", now);
+    watch.heardAt = isLive ? now : now - Math.max(0, this.#options.discovery.systemNow() - seenAt);
+    this.#plan(watch, isLive ? "live" : "silent", now);
   }
 
   #onChange({ token, before, after }: ClusterChange): void {
-    if (!isFollowable(after) || after.settings.follow === false)
-      return this.#forget(this.#watches.get(token));
-    const isNew = before === undefined || !isComplete(before);
-    if (isNew && after.kind === "open") this.#founded.add(after);
+    if (after?.kind === "open" && isFollowable(after) && !isFollowable(before)) this.#founded.add(after);
+    if (!isFollowed(after)) return this.#forget(this.#watches.get(token));
     if (!this.#isLeader) return;
+    const watch = this.#watches.get(token) ?? createWatch(after.token);
     const now = performance.now();
-    if (isNew || !isFollowable(before) || needsFreshLook(before, after)) {
-      const watch = this.#watch(after.token, now, now + REMEMBERED_MS);
-      watch.newUntil = now + MINUTE_MS;
-      this.#plan(watch, "new", now);
-    } else if (isSeenByService(after) && (this.#watches.get(token)?.lane ?? "silent") === "silent") {
-      // Another front end has seen the cluster, because somebody has read the token there.
-      this.#plan(this.#watch(after.token, now, now + REMEMBERED_MS), "live", now + LIVE_INTERVAL_MS);
+    if (!isFollowed(before) || isEditedOrSynced(before, after)) {
+      watch.isEdited = true;
+      watch.heardAt = now;
+      watch.askedBy = "change";
+      watch.askedAt = now;
+      this.#plan(watch, isAnswering(watch.lane) ? watch.lane : "expected", now);
+    } else if (isSeenByService(after.observation) && (watch.lane === "silent" || watch.lane === "sweep")) {
+      // A read at another front end has brought a look there, or a purge has looked.
+      watch.heardAt = now;
+      this.#plan(watch, "live", now + LIVE_INTERVAL_MS);
     }
   }
 
-  /** Somebody has read the token's status, or one of its names that was not cached. */
-  #onInterest(cluster: TokenCluster): void {
-    if (!isFollowable(cluster) || cluster.settings.follow === false) return;
-    const { token, observation, createdAt } = cluster;
-    const existing = this.#watches.get(token);
-    if (existing !== undefined && existing.lane !== "silent") return;
-    const now = performance.now();
-    const pauseMs = observation?.state === "locked" || observation?.isSynced ? HOUR_MS : MINUTE_MS;
-    if (now - (this.#askedAt.get(token) ?? Number.NEGATIVE_INFINITY) < pauseMs) return;
-    const systemNow = this.#options.discovery.systemNow();
-    const isWatchedElsewhere =
-      !this.#isLeader && isSeenByService(cluster) && systemNow - (observation?.seenAt ?? 0) < STALE_MS;
-    if (isWatchedElsewhere) return;
-    this.#askedAt.set(token, now);
-    // The members of a young DNS token read its names just before they start, so one look would come too early.
-    const isExpected = observation === undefined && systemNow - createdAt < REMEMBERED_MS;
-    // One look cannot show that a cluster has fallen silent since it was stored as seen.
-    const needsSeveral = isExpected || isSeenByService(cluster);
-    const heardAt = needsSeveral ? now : (existing?.heardAt ?? now);
-    const until = Math.max(existing?.until ?? now, needsSeveral ? now + MINUTE_MS : now);
-    this.#plan(this.#watch(token, heardAt, until), "silent", now, -now);
+  /** Gives each token of the sweep's next page one look, unless it is watched anyway. */
+  async #continueSweep(sweep: Sweep, now: number): Promise<void> {
+    for (const cluster of await sweep.readNext(now))
+      if (this.#isLeader && isFollowed(cluster) && !this.#watches.has(cluster.token))
+        this.#plan(createWatch(cluster.token), "sweep", now);
   }
 
-  /** Returns the token's watch with these times. The caller must plan its next look. */
-  #watch(token: Token, heardAt: number, until: number): Watch {
-    const watch = this.#watches.get(token) ?? createWatch(token);
-    watch.heardAt = heardAt;
-    watch.until = until;
-    this.#watches.set(token, watch);
-    if (!this.#stopping.signal.aborted) this.#timer ??= setInterval(() => this.#tick(), TICK_MS).unref();
-    return watch;
-  }
-
-  /** If a lane is crowded, live clusters take turns. Of the others, the one that was heard of last is most likely to answer. */
-  #plan(
-    watch: Watch,
-    lane: Lane,
-    dueAt: number,
-    rank = lane === "live" || lane === "slow" ? dueAt : -watch.heardAt,
-  ): void {
-    if (!watch.isBusy) this.#schedule.set(watch, { lane, dueAt, rank });
+  /** A busy watch is planned when its look ends. */
+  #plan(watch: Watch, lane: Lane, dueAt: number): void {
+    if (watch.isBusy) return;
+    this.#watches.set(watch.token, watch);
+    // If a lane is crowded, answering clusters take turns. Of the others, the most recent one is most likely to answer.
+    const rank = isAnswering(lane) ? dueAt : -Math.max(watch.heardAt, watch.askedAt);
+    this.#schedule.set(watch, { lane, dueAt, rank });
+    this.#startTicking();
   }
 
   #forget(watch: Watch | undefined): void {
@@ -207,118 +213,120 @@ export class Follower {
     this.#watches.delete(watch.token);
   }
 
-  // ---- looking
-
-  #tick(): void {
+  /** Moves on the watches that a crowded lane never reaches, and leaves those to the sweep that are no longer worth their memory. */
+  #tidy(): void {
     const now = performance.now();
-    if (now - this.#sweptAt >= MINUTE_MS) this.#sweep(now);
-    // Looks are timed by their tick. Otherwise the third could be a moment short of 20 s after the first, and a member stay for a fourth.
-    const systemNow = this.#options.discovery.systemNow();
-    for (const watch of this.#schedule.takeDue(now)) void this.#run(watch, now, systemNow);
-    if (this.#watches.size > 0) return;
-    clearInterval(this.#timer);
-    this.#timer = undefined;
-  }
-
-  /** Handles the watches that a crowded lane never reaches. */
-  #sweep(now: number): void {
-    this.#sweptAt = now;
+    const silent: Watch[] = [];
     for (const watch of this.#watches.values()) {
       if (watch.isBusy) continue;
-      const isOver = now > watch.until + MINUTE_MS || this.#watches.size > WATCHES_MAX;
-      const isLate =
-        watch.lane === "new" ? now > watch.newUntil : watch.lane === "lost" && now - watch.heardAt > LOST_MS;
-      if (isLate) this.#plan(watch, "silent", watch.dueAt);
-      if (watch.lane === "silent" && isOver) this.#forget(watch);
+      if (watch.lane === "expected" && now - watch.dueAt > MINUTE_MS) this.#plan(watch, "silent", now);
+      if (watch.lane === "silent") silent.push(watch);
+    }
+    const ranks = Float64Array.from(silent, ({ rank }) => rank).toSorted();
+    const rankMax = ranks[SILENT_WATCHES_MAX - 1] ?? NEVER;
+    for (const watch of silent)
+      if (watch.rank > rankMax || now - watch.dueAt > HOUR_MS || isSpent(watch, now)) this.#forget(watch);
+    if (this.#sweep?.isDue(now) === true) this.#startTicking();
+  }
+
+  // ---- looking
+
+  #startTicking(): void {
+    if (!this.#stopping.signal.aborted) this.#tickTimer ??= setInterval(() => this.#tick(), TICK_MS).unref();
+  }
+
+  #tick(): void {
+    // Looks are timed by their tick. Otherwise the third could be a moment short of 20 s after the first, and a member stay for a fourth.
+    const now = performance.now();
+    const systemNow = this.#options.discovery.systemNow();
+    const { utilization } = performance.eventLoopUtilization(this.#loopUse);
+    this.#loopUse = performance.eventLoopUtilization();
+    // Most of a look's work is in the callbacks of its sockets, which the scheduler cannot hold back. So looks only start in spare time.
+    const idleMs = utilization < 1 ? (1 - utilization) * TICK_MS : 0;
+    for (const watch of this.#schedule.takeDue(now, idleMs)) void this.#run(watch, now, systemNow);
+    if (this.#sweep?.isDue(now) === true) {
+      if (!this.#schedule.hasDue("sweep")) void this.#continueSweep(this.#sweep, now);
+    } else if (this.#schedule.isIdle) {
+      clearInterval(this.#tickTimer);
+      this.#tickTimer = undefined;
     }
   }
 
-  /** Never rejects. */
-  async #run(watch: Watch, startedAt: number, systemNow: number): Promise<void> {
+  /** Looks, and plans the next look. Never rejects. */
+  async #run(watch: Watch, tick: number, systemNow: number): Promise<void> {
     const { lane } = watch;
     watch.isBusy = true;
-    let next: Step | undefined = { lane, pauseMs: LIVE_INTERVAL_MS };
+    // Whoever edits a token may have changed its members too, so the ports that were held back are asked again.
+    if (watch.isEdited) watch.memory &&= { ...watch.memory, held: undefined };
+    watch.isEdited = false;
+    let next: Step | undefined;
     try {
-      const result = await this.#look(watch, lane, systemNow);
-      next = result && this.#chooseStep(watch, result, startedAt);
+      const result = await this.#look(watch, tick, systemNow);
+      const now = performance.now();
+      const isSeen = result?.outcome === "seen";
+      watch.failure = result?.rejection && this.failures.record(result.rejection);
+      if (isSeen && this.#isLeader) watch.heardAt = now;
+      // The front end that looks regularly learns of a cluster that answers from the stored observation.
+      next =
+        result === undefined || (isSeen && !this.#isLeader)
+          ? undefined
+          : chooseStep(watch, result, tick, now);
       // A lane's budget limits the looks in vain, so a thousand clusters that boot or come back need not queue for it.
-      if (result === undefined || (result.outcome === "seen" && next?.lane !== lane))
-        this.#schedule.refund(lane, performance.now());
+      if (result === undefined || (isSeen && next?.lane !== lane)) this.#schedule.refund(lane, now);
     } catch (error) {
-      // The store is down, or this machine is short of sockets. Others log that, and the look proves nothing.
-      if (!(error instanceof EnvironmentError)) logBug(this.#options.logger, "look at a cluster", error);
+      if (!this.#stopping.signal.aborted) watch.failure = this.failures.record(error);
+      next = { lane, pauseMs: LIVE_INTERVAL_MS };
     }
     watch.isBusy = false;
     if (this.#watches.get(watch.token) !== watch) return;
-    if (next === undefined) this.#forget(watch);
-    else this.#plan(watch, next.lane, startedAt + next.pauseMs);
+    // This look may have read the token before an edit.
+    if (watch.isEdited) next = { lane: next?.lane ?? "expected", pauseMs: 0 };
+    this.#plan(watch, next?.lane ?? "silent", tick + (next?.pauseMs ?? NEVER));
+    if (isSpent(watch, tick)) this.#forget(watch);
   }
 
-  /** Returns undefined if the token is gone, or if the service may not look at it. */
-  async #look(watch: Watch, lane: Lane, systemNow: number): Promise<Observed | undefined> {
+  /**
+   * Returns undefined if the token needs no look, or the service may not look at it.
+   * @throws EnvironmentError if the store fails, or this machine is short of sockets.
+   */
+  async #look(watch: Watch, tick: number, systemNow: number): Promise<RecordedLook | undefined> {
     const { discovery, policy } = this.#options;
+    const { lane } = watch;
     const countRequests = (change: number): void => this.#schedule.countRequests(lane, change);
-    // The requests only start once the token has been read, so keep room for those of an ordinary cluster.
-    countRequests(3);
-    const cluster = await discovery.tokens.findLive(watch.token).finally(() => countRequests(-3));
-    if (!isFollowable(cluster) || cluster.settings.follow === false) return undefined;
-    const permit = policy.getPermit(cluster);
-    if (permit === undefined) return undefined;
+    // The requests only start once the token has been read, so keep room for them.
+    countRequests(USUAL_REQUESTS);
+    const cluster = await this.#readInTurn(watch.token).finally(() => countRequests(-USUAL_REQUESTS));
+    const permit = cluster && policy.getPermit(cluster);
+    if (cluster === undefined || permit === undefined) return undefined;
     const asker = new PeerAsker(permit, this.#stopping.signal, countRequests);
-    const areVersionsDue = performance.now() - watch.versionsAt >= VERSION_INTERVAL_MS;
+    const areVersionsDue = tick - watch.versionsAt >= VERSION_INTERVAL_MS;
     const needsVersion = (url: string): boolean =>
       areVersionsDue ||
       watch.memory?.silentSince.has(url) === true ||
       cluster.observation?.reached.includes(url) !== true;
     const tools = { asker, founded: this.#founded, needsVersion, memory: watch.memory };
-    const look = await lookAtCluster(cluster, tools, {
-      now: systemNow,
-      clientPort: discovery.rules.clientPort,
-    });
+    const moment = { now: systemNow, tick, clientPort: discovery.rules.clientPort };
+    const look = await lookAtCluster(cluster, tools, moment);
+    await ownLane.nextTurn();
     if (look === undefined || this.#stopping.signal.aborted) return undefined;
     const result = await discovery.following.recordLook(cluster, look, watch.memory);
-    if (areVersionsDue && result.outcome === "seen") watch.versionsAt = performance.now();
-    // Most watches are of clusters that have gone, and need not remember since when.
-    const isSettled =
-      result.outcome !== "seen" &&
-      result.observation?.state !== "seen" &&
-      result.observation?.down.length === result.observation?.reached.length &&
-      performance.now() - watch.heardAt > LOST_MS;
-    watch.memory = isSettled || result.observation === undefined ? undefined : result.memory;
+    if (areVersionsDue && result.outcome === "seen") watch.versionsAt = tick;
+    watch.memory = result.memory;
     return result;
   }
 
-  /** Returns undefined if looking stops. */
-  #chooseStep(watch: Watch, { outcome, observation }: Observed, startedAt: number): Step | undefined {
-    const now = performance.now();
-    const isNew = now < watch.newUntil;
-    if (outcome === "seen") {
-      if (!this.#isLeader) return undefined;
-      watch.heardAt = now;
-      watch.until = now + REMEMBERED_MS;
-      if (isNew && observation?.members.some(({ clientUrls }) => clientUrls.length === 0))
-        return { lane: "new", pauseMs: NEW_INTERVAL_MS };
-      watch.newUntil = 0;
-      return { lane: now - startedAt > SLOW_MS ? "slow" : "live", pauseMs: LIVE_INTERVAL_MS };
-    }
-    if (observation?.state === "seen" && !observation.isSynced)
-      return { lane: "lost", pauseMs: LIVE_INTERVAL_MS };
-    if (outcome === "locked") this.#askedAt.set(watch.token, now);
-    if (outcome !== "silent" || now >= watch.until) return undefined;
-    if (isNew) return { lane: "new", pauseMs: NEW_INTERVAL_MS };
-    const silentMs = now - watch.heardAt;
-    const wasSeen = observation?.seenAt !== undefined && !observation.isSynced;
-    return {
-      lane: wasSeen && silentMs < LOST_MS ? "lost" : "silent",
-      pauseMs: Math.min(HOUR_MS, Math.max(LIVE_INTERVAL_MS, silentMs / 10)),
-    };
+  /** Returns undefined if the token needs no look from this front end. The requests that follow start in a turn of their own. */
+  async #readInTurn(token: Token): Promise<Followed | undefined> {
+    const { discovery } = this.#options;
+    const cluster = await discovery.tokens.findLive(token);
+    if (!isFollowed(cluster)) return undefined;
+    const { observation } = cluster;
+    const isWatched =
+      isSeenByService(observation) && discovery.systemNow() - (observation?.seenAt ?? 0) < STALE_MS;
+    if (isWatched && !this.#isLeader) return undefined;
+    await ownLane.nextTurn();
+    return this.#stopping.signal.aborted ? undefined : cluster;
   }
-}
-
-interface Step {
-  readonly lane: Lane;
-  /** Counted from the start of the last look. */
-  readonly pauseMs: number;
 }
 
 function createWatch(token: Token): Watch {
@@ -326,25 +334,38 @@ function createWatch(token: Token): Watch {
     token,
     heapIndex: -1,
     lane: "silent",
-    dueAt: 0,
+    dueAt: NEVER,
     rank: 0,
-    heardAt: 0,
-    until: 0,
-    newUntil: 0,
-    versionsAt: Number.NEGATIVE_INFINITY,
-    memory: undefined,
+    heardAt: LONG_AGO,
+    askedBy: undefined,
+    askedAt: LONG_AGO,
     isBusy: false,
+    isEdited: false,
+    versionsAt: LONG_AGO,
+    memory: undefined,
+    failure: undefined,
   };
 }
 
-function isSeenByService({ observation }: Followed): boolean {
-  return observation?.state === "seen" && !observation.isSynced;
+/** Whether a watch has no next look, and no recent read to remember. */
+function isSpent({ dueAt, askedAt }: Watch, now: number): boolean {
+  return dueAt === NEVER && now - askedAt > READ_REMEMBERED_MS;
 }
 
-/** Whether an edit has given the token other addresses, or has allowed looking again. */
-function needsFreshLook(before: Followed, after: Followed): boolean {
-  if (before.settings.follow === false) return true;
-  if (after.observation?.isSynced && after.observation.clusterId !== before.observation?.clusterId)
-    return true;
-  return after.kind === "dns" && JSON.stringify(before.members) !== JSON.stringify(after.members);
+function isAnswering(lane: Lane): boolean {
+  return lane === "live" || lane === "slow";
+}
+
+function isFollowed(cluster: TokenCluster | undefined): cluster is Followed {
+  return isFollowable(cluster) && cluster.settings.follow !== false;
+}
+
+function isEditedOrSynced(before: Followed, after: Followed): boolean {
+  const differs = (pick: (cluster: Followed) => unknown): boolean =>
+    JSON.stringify(pick(before)) !== JSON.stringify(pick(after));
+  return (
+    differs(({ settings }) => settings) ||
+    (after.kind === "dns" && differs(({ members }) => members)) ||
+    (after.observation?.isSynced === true && differs(({ observation }) => observation))
+  );
 }

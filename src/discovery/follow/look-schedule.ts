@@ -7,15 +7,17 @@ import { TokenBucket } from "#lib/limits/token-bucket.ts";
 
 const LANES = {
   /** The cluster has answered quickly. Beyond 2,000 such clusters, each is looked at less often. */
-  live: { looksPerSecond: 200, requestsMax: 256 },
-  /** It has answered, but a member has kept us waiting, as a machine without power does. */
-  slow: { looksPerSecond: 100, requestsMax: 256 },
-  /** It has lost its majority a moment ago. */
-  lost: { looksPerSecond: 50, requestsMax: 128 },
-  /** Its token has just completed. */
-  new: { looksPerSecond: 20, requestsMax: 64 },
-  silent: { looksPerSecond: 10, requestsMax: 32 },
+  live: { looksPerSecond: 200, requestsMax: 512 },
+  /** It still counts as seen, but a member has kept us waiting, as a machine without power does. */
+  slow: { looksPerSecond: 100, requestsMax: 768 },
+  /** It will probably answer soon: its token has just been completed or edited, or it has just lost its majority. */
+  expected: { looksPerSecond: 20, requestsMax: 128 },
+  silent: { looksPerSecond: 10, requestsMax: 64 },
+  /** Its token is not watched, and the daily sweep has come to it. */
+  sweep: { looksPerSecond: 10, requestsMax: 64 },
 };
+/** About the CPU time of a look. A lane starts one look for each such time that the event loop has been idle. */
+const LOOK_MS = 3;
 
 export type Lane = keyof typeof LANES;
 
@@ -49,10 +51,20 @@ export class LookSchedule<T extends Scheduled> {
     this.#lanes = {
       live: create("live"),
       slow: create("slow"),
-      lost: create("lost"),
-      new: create("new"),
+      expected: create("expected"),
       silent: create("silent"),
+      sweep: create("sweep"),
     };
+  }
+
+  /** Whether no item will ever be due. */
+  get isIdle(): boolean {
+    const isWaiting = Number.isFinite(this.#waiting.top?.dueAt);
+    return !isWaiting && Object.values(this.#lanes).every(({ due }) => due.size === 0);
+  }
+
+  hasDue(lane: Lane): boolean {
+    return this.#lanes[lane].due.size > 0;
   }
 
   /** Adds an item, or moves it. */
@@ -72,16 +84,20 @@ export class LookSchedule<T extends Scheduled> {
     return dueAt <= this.#releasedUntil ? this.#lanes[lane].due : this.#waiting;
   }
 
-  /** Removes and yields the items that may start now. Call `countRequests` for each before you take the next. */
-  *takeDue(now: number): Generator<T> {
+  /**
+   * Removes and yields the items that may start now. Call `countRequests` for each before you take the next.
+   * @param idleMs The time that the event loop has had to spare since the last call. Without any, each lane starts one look.
+   */
+  *takeDue(now: number, idleMs = Number.POSITIVE_INFINITY): Generator<T> {
     this.#releasedUntil = now;
     for (let item = this.#waiting.top; item !== undefined && item.dueAt <= now; item = this.#waiting.top) {
       this.#waiting.remove(item);
       this.#lanes[item.lane].due.set(item);
     }
     for (const lane of Object.values(this.#lanes))
-      for (let item = lane.due.top; item !== undefined; item = lane.due.top) {
-        if (lane.requests >= lane.requestsMax || lane.looks.getTokens(now) < 1) break;
+      for (let spareMs = idleMs; spareMs >= 0; spareMs -= LOOK_MS) {
+        const item = lane.due.top;
+        if (item === undefined || lane.requests >= lane.requestsMax || lane.looks.getTokens(now) < 1) break;
         lane.due.remove(item);
         lane.looks.take(now);
         yield item;

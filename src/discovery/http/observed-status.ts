@@ -1,5 +1,6 @@
 /** The part of a token's status that describes its running cluster. */
 import type { StatusObserved, StatusObservedMember } from "#discovery-api/messages/token-status.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
 import { getObservedCondition, getObservedState } from "../rules/follow/condition.ts";
 import { SYNC_ADVICE } from "../rules/follow/follow-warnings.ts";
 import { type Followed, listKnownMembers } from "../rules/follow/known-members.ts";
@@ -32,6 +33,12 @@ export function buildObservedStatus(services: HttpServices, cluster: Followed): 
   };
 }
 
+/** Says so if the service's last look at the token has failed through a fault of its own. */
+export function listLookWarnings({ follower }: HttpServices, { token }: TokenCluster): readonly string[] {
+  const failure = follower?.explainFailure(token);
+  return failure === undefined ? [] : [failure];
+}
+
 /** It only names the service's own settings. Why an address has failed would tell a stranger about our network. */
 function explainUnobserved({ follower }: HttpServices, cluster: Followed): string {
   if (cluster.observation?.isSynced) return `the last sync was hours ago; ${SYNC_ADVICE}, from a timer`;
@@ -41,5 +48,7 @@ function explainUnobserved({ follower }: HttpServices, cluster: Followed): strin
     return `this service does not look at clusters; to follow this one, ${SYNC_ADVICE}`;
   if (!follower.mayLookAt(cluster))
     return `this service may not look at this cluster's network; ask its operator to set --follow, or ${SYNC_ADVICE}`;
+  if (follower.explainFailure(cluster.token) !== undefined)
+    return "the service has not seen this cluster, because of a failure of its own; see the token's warnings";
   return `the service has not seen this cluster; if its members are running, check their peer URLs with \`quorate doctor URL\`; if it runs with mutual peer TLS, behind a firewall or at other addresses, ${SYNC_ADVICE}`;
 }

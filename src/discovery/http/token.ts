@@ -8,6 +8,7 @@ import { LIFETIME_HEADER } from "#discovery-api/messages/protocol.ts";
 import { SYNC_PATH } from "#discovery-api/messages/sync.ts";
 import { negotiateResponseKind } from "#net/web/accept.ts";
 import {
+  isComplete,
   isMemberId,
   type OpenCluster,
   type Token,
@@ -178,6 +179,7 @@ export async function readConfig(
       "cannot wait for the size of a token, which never changes; remove wait=true",
     );
   services.discovery.use.recordStart(cluster, services.discovery.tokens.now());
+  if (isComplete(cluster)) services.follower?.noteRead(cluster.token);
   return v2Response(200, formatEventBody("get", toNode(cluster)), index);
 }
 

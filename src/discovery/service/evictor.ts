@@ -122,7 +122,7 @@ export class Evictor {
     };
     const isChosen = (state: TokenRecord): boolean => evaluatePurge(state, query, now()) === "deleted";
     let next = cursor;
-    // The service stops looking after a silent week, so it would not know of a cluster that has come back since.
+    // After a silent week, the service only looks once a day, so it might not know of a cluster that has come back since.
     const watcher = caller === undefined || query.silentForMs === undefined ? undefined : query.watcher;
     const silent: TokenCluster[] = [];
     for (let pages = 0; pages < PURGE_PAGES_MAX && silent.length < PURGE_LOOKS_MAX; pages++) {

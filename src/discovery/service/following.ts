@@ -1,5 +1,6 @@
 /** The operations that change what a token knows about its running cluster. */
 import type { SyncRequest } from "#discovery-api/messages/sync.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { isComplete, type Token } from "../rules/cluster.ts";
 import { requireUnsigned } from "../rules/edit-token.ts";
 import { type Followed, isFollowable } from "../rules/follow/known-members.ts";
@@ -12,6 +13,11 @@ import type { Caller } from "../rules/requests.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
 import { requireLive } from "../rules/token-state.ts";
 import type { ChangeOutcome, TokenChanges } from "./token-changes.ts";
+
+export interface RecordedLook extends Observed {
+  /** Set if the storage limit has no room for the observation, even in its reserve. */
+  readonly rejection?: RefusedError;
+}
 
 export class Following {
   readonly #changes: TokenChanges;
@@ -26,18 +32,23 @@ export class Following {
    * Applies the service's own look at a cluster. Most looks find nothing new, and then the store is not even asked.
    * @param cluster The token as it was when the look began.
    */
-  async recordLook(cluster: Followed, look: Look, memory?: LookMemory): Promise<Observed> {
+  async recordLook(cluster: Followed, look: Look, memory?: LookMemory): Promise<RecordedLook> {
     const first = this.#observe(cluster, look, memory);
     if (first.state === cluster) return first;
-    const { result } = await this.#changes.apply(
-      { token: cluster.token },
-      (state): Observed & ChangeOutcome => {
-        const isSame = isFollowable(state) && state.createdIndex === cluster.createdIndex;
-        if (!isSame || state.settings.follow === false) return { ...first, state };
-        return { ...this.#observe(state, look, memory), quota: "optional" };
-      },
-    );
-    return result;
+    try {
+      const { result } = await this.#changes.apply(
+        { token: cluster.token },
+        (state): Observed & ChangeOutcome => {
+          const isSame = isFollowable(state) && state.createdIndex === cluster.createdIndex;
+          if (!isSame || state.settings.follow === false) return { ...first, state };
+          return { ...this.#observe(state, look, memory), quota: "essential" };
+        },
+      );
+      return result;
+    } catch (error) {
+      if (error instanceof RefusedError) return { ...first, rejection: error };
+      throw error;
+    }
   }
 
   /**

@@ -36,8 +36,6 @@ const SEARCHES_MAX = 2;
 const KEPT_BYTES_MAX = 8 * 1024;
 
 export class LiveTokens {
-  /** Called when somebody reads a token's status, or one of its DNS names that is not cached. */
-  onInterest: (cluster: TokenCluster) => void = () => undefined;
   readonly #registry: Registry;
   readonly #rules: Rules;
   readonly #clock: ExpiryClock;
@@ -180,9 +178,7 @@ export class LiveTokens {
     freshness: Freshness = "watched",
   ): Promise<TokenCluster | undefined> {
     const found = token === undefined ? undefined : await this.find(token, freshness);
-    if (found?.type !== "live") return undefined;
-    if (freshness === "dns") this.onInterest(found.cluster);
-    return found.cluster;
+    return found?.type === "live" ? found.cluster : undefined;
   }
 }
 

@@ -13,7 +13,7 @@ import { getObservedState, STALE_MS } from "../rules/follow/condition.ts";
 import { isFollowable } from "../rules/follow/known-members.ts";
 import { logFailure } from "./log-failure.ts";
 
-/** A cluster that has not been seen for this long is forgotten here, and the service stops looking at it. */
+/** A cluster that has not been seen for this long is forgotten here, and left to the daily sweep. */
 export const REMEMBERED_MS = 7 * 24 * 3_600_000;
 const PRUNE_INTERVAL_MS = 3_600_000;
 const RETRY_MS = 5000;

@@ -9,7 +9,7 @@ import type { OpenPolls, RateLimit, RequestSlots } from "../access/client-limits
 import type { PublicUrls } from "../access/public-url.ts";
 import type { ServeOptions } from "../config/serve-flags.ts";
 import type { Watcher } from "../rules/admin/fleet.ts";
-import type { OpenCluster, TokenCluster } from "../rules/cluster.ts";
+import type { OpenCluster, Token, TokenCluster } from "../rules/cluster.ts";
 import type { ClientName, RRset } from "../rules/dns/dns-records.ts";
 import type { ServiceMetrics } from "./metrics.ts";
 import type { Discovery } from "./service.ts";
@@ -28,11 +28,16 @@ export interface ProtocolServices {
   /** Prints a token's records below any domain, even if DNS is disabled (dns/zone-file.ts). */
   readonly formatZoneFile: (cluster: TokenCluster, domain: string, clientPort: number | undefined) => string;
   /** Undefined with `--follow off`. */
-  readonly follower?:
-    | (Watcher & { askFounders(cluster: OpenCluster): Promise<readonly PeerAnswer[]> })
-    | undefined;
+  readonly follower?: ClusterFollower | undefined;
   /** Undefined if DNS is disabled. */
   readonly dns?: PublishedNames | undefined;
+}
+
+/** The part of follow/follower.ts that requests use. */
+interface ClusterFollower extends Watcher {
+  askFounders(cluster: OpenCluster): Promise<readonly PeerAnswer[]>;
+  noteRead(token: Token): void;
+  explainFailure(token: Token): string | undefined;
 }
 
 /** The part of the DNS server that pages, errors and `?domain` show. */

@@ -27,7 +27,7 @@ import {
 } from "#net/web/page.ts";
 import { getNodeBindings, type HttpContext, type HttpServices } from "../context.ts";
 import type { HealthCheck } from "../monitoring.ts";
-import { buildObservedStatus } from "../observed-status.ts";
+import { buildObservedStatus, listLookWarnings } from "../observed-status.ts";
 import { getQueryParameters } from "../parameters.ts";
 import { getDiscoveryUrl } from "../paths.ts";
 import type { V2Rejection } from "../responses.ts";
@@ -164,7 +164,7 @@ export class BrowserPages {
   #renderCluster(c: HttpContext, cluster: TokenCluster): PageContent {
     const { options, discovery, dns, follower, urls } = this.#services;
     const base = urls.getBaseUrl(c);
-    discovery.tokens.onInterest(cluster);
+    if (isFollowable(cluster)) follower?.noteRead(cluster.token);
     const view: Omit<ClusterPageData, "cluster"> = {
       observed: isFollowable(cluster) ? buildObservedStatus(this.#services, cluster) : undefined,
       running: describeRunningCluster(cluster, discovery.systemNow(), follower),
@@ -174,7 +174,10 @@ export class BrowserPages {
       isProtected: options.access.requireOwnerKey || cluster.ownerKeyHash !== undefined,
       defaultClientPort: options.dnsClientPort,
       rules: discovery.rules,
-      warnings: listTokenWarnings(discovery.rules, cluster),
+      warnings: [
+        ...listLookWarnings(this.#services, cluster),
+        ...listTokenWarnings(discovery.rules, cluster),
+      ],
       records: dns?.listRecords(cluster) ?? [],
       domain: dns?.getDomain(cluster),
       clientName: dns?.getClientName(cluster),

@@ -33,7 +33,7 @@ test("a crowd of silent tokens gets ten looks a second, and delays no live one",
 test("a lane whose requests hang starts no more looks, and the others go on", () => {
   const schedule = new LookSchedule(0);
   const [slow, live] = [add(schedule, "slow", 0), add(schedule, "live", 0)];
-  schedule.countRequests("slow", 256);
+  schedule.countRequests("slow", 768);
   expect([...schedule.takeDue(0)]).toEqual([live]);
   schedule.countRequests("slow", -1);
   expect([...schedule.takeDue(0)]).toEqual([slow]);

@@ -11,6 +11,7 @@ import { openTestRegistry } from "#test/support/test-store.ts";
 test.for([
   ["tryLockFollowing", "lock for looking at clusters"],
   ["readPage", "search for observed clusters"],
+  ["readPage", "search for clusters to look at"],
 ] as const)("a store that rejects %s is logged", async ([method, work]) => {
   const lines: string[] = [];
   const logger = createLogger("error", (line) => void lines.push(line));
@@ -21,6 +22,7 @@ test.for([
   );
   const follower = new Follower({ discovery, registry, policy: {} as FollowPolicy, logger });
   onTestFinished(() => follower.close().then(() => discovery.close()));
-  discovery.observed.start();
+  // The two searches would share one line a second.
+  if (work.includes("observed")) discovery.observed.start();
   await expect.poll(() => lines).toContainEqual(expect.stringContaining(work));
 });

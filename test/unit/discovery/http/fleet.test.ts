@@ -40,6 +40,8 @@ async function open() {
     mayLookAt: () => follower.mayLook,
     lookNow: (_token: Token): Promise<unknown> => Promise.resolve(),
     askFounders: () => Promise.resolve([]),
+    noteRead: () => undefined,
+    explainFailure: () => undefined,
   };
   const harness = await openHarness({
     access: { adminKeyFile: writeSecretFile(`ops ${ADMIN_KEY}`) },
