@@ -15,7 +15,7 @@
     peer_urls: "{{ groups.etcd | map('extract', hostvars, 'etcd_peer_url') }}"
     members: "{{ names | zip(peer_urls) | map('join', '=') | list }}"
     # An empty value resets a setting that you have removed from your inventory.
-    defaults: { client-scheme: "", client-port: "", srv-name: "", label: "" }
+    defaults: { client-scheme: "", client-port: "", client-host: "", srv-name: "", label: "" }
     form: "{{ defaults | combine(quorate_settings | default({}), {'member': members}) }}"
   tasks:
     - run_once: true

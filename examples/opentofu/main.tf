@@ -21,7 +21,7 @@ variable "key" { sensitive = true }
 locals {
   service = trimsuffix(var.service, "/")
   # An empty value resets a setting that you have removed from your configuration.
-  settings = merge({ client-scheme = "", client-port = "", srv-name = "", label = "" }, var.settings)
+  settings = merge({ client-scheme = "", client-port = "", client-host = "", srv-name = "", label = "" }, var.settings)
   form = join("&", concat(
     [for name, url in var.members : "member=${urlencode("${name}=${url}")}"],
     [for name, value in local.settings : "${name}=${urlencode(value)}"],

@@ -10,7 +10,7 @@ import { readPkiFile } from "#net/pki/reloading.ts";
 import { defineCommand, printNote, syncOutput } from "../support/command.ts";
 import { rejectOwnerKeyFile, saveOwnerKey } from "../support/owner-key.ts";
 import {
-  CLIENT_SCHEME_FLAG,
+  CLIENT_URL_FLAGS,
   createServiceClient,
   FOLLOW_FLAG,
   SERVICE_FLAGS,
@@ -29,7 +29,7 @@ const FLAGS = {
       8760 * 3_600_000,
     ),
     ...SETTING_FLAGS,
-    "client-scheme": CLIENT_SCHEME_FLAG,
+    ...CLIENT_URL_FLAGS,
     follow: FOLLOW_FLAG,
     member: list("create a permanent DNS token, for --discovery-srv; repeat for every member", {
       placeholder: "NAME=URL",
@@ -104,6 +104,7 @@ export const newToken = defineCommand({
       idempotencyKey,
       ...toTokenSettings(values),
       clientScheme: values.clientScheme || undefined,
+      clientHost: values.clientHost || undefined,
       follow: values.follow ? undefined : false,
       ownerKey: values.ownerKey,
     });

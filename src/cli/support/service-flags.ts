@@ -41,10 +41,19 @@ export const SETTING_FLAGS = {
   "client-port": integer("port in the client SRV records; 0 follows the members", 0, 0, 65_535),
 };
 
-/** A signed token has no such setting, because its cluster reports its client URLs. */
-export const CLIENT_SCHEME_FLAG = withEmptyAccepted(
-  text("http or https, for the client SRV records; by default they follow the members", "", "SCHEME"),
-);
+/** A signed token has no such settings, because its cluster reports its client URLs. */
+export const CLIENT_URL_FLAGS = {
+  "client-scheme": withEmptyAccepted(
+    text("http or https, for the client SRV records; by default they follow the members", "", "SCHEME"),
+  ),
+  "client-host": withEmptyAccepted(
+    text(
+      "peer or advertised: which of a member's hosts the client records lead to; by default peer",
+      "",
+      "WHICH",
+    ),
+  ),
+};
 
 /** It has no variable, because QUORATE_FOLLOW is a setting of the service. */
 export const FOLLOW_FLAG = withoutVariable(

@@ -43,6 +43,11 @@ export interface TokenOptions {
   readonly clientPort?: number | undefined;
   /** `http` or `https`, for the client SRV records; that of the peer URLs by default. A signed token does not take it. */
   readonly clientScheme?: string | undefined;
+  /**
+   * Where the client records lead: `peer`, the default, for the hosts of the members' peer URLs, or `advertised` for their
+   * client URLs. A signed token does not take it.
+   */
+  readonly clientHost?: string | undefined;
   /** The name that members and clients pass as `--discovery-srv-name`. */
   readonly srvName?: string | undefined;
   /** Whether the service may look at the running cluster; true by default. A signed token does not take it. */
@@ -50,7 +55,7 @@ export interface TokenOptions {
 }
 
 /** An undefined setting stays as it is, and "" or 0 restores its default. */
-export type SettingsEdit = Pick<TokenOptions, "clientPort" | "clientScheme" | "follow">;
+export type SettingsEdit = Pick<TokenOptions, "clientPort" | "clientScheme" | "clientHost" | "follow">;
 
 /** All members of a DNS token. In an edit, an undefined setting stays as it is, and "" or 0 restores its default. */
 export interface MemberList extends TokenOptions {

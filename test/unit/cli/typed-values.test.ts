@@ -148,6 +148,7 @@ test("quorate's own commands only accept an empty value for a list, or where it 
   // `restore` rejects an empty --prefix itself, with advice of its own.
   expect(listNames(accepted)).toEqual([
     "backup-from",
+    "client-host",
     "client-scheme",
     "label",
     "name-server",

@@ -1,7 +1,7 @@
 /** The commands of `quorate token` that edit the list of a DNS token, restore a token, and print DNS records. */
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import {
-  CLIENT_SCHEME_FLAG,
+  CLIENT_URL_FLAGS,
   createServiceClient,
   SERVICE_FLAGS,
   SETTING_FLAGS,
@@ -15,7 +15,7 @@ import { COMMON_FLAGS, chooseClient, createAdminClient, printLines } from "./adm
 import { formatSettingChange } from "./text.ts";
 
 const FLAGS = { Output: { json: boolean("print JSON") }, ...SERVICE_FLAGS };
-const LIST_FLAGS = { ...SETTING_FLAGS, "client-scheme": CLIENT_SCHEME_FLAG };
+const LIST_FLAGS = { ...SETTING_FLAGS, ...CLIENT_URL_FLAGS };
 
 const SHARED_HELP = `The command only changes DNS, and prints the steps that go with it. For the whole procedure, see
 \`quorate docs bootstrap/dns-members\`.
@@ -175,6 +175,7 @@ function readMemberList(
     domain: values.domain || undefined,
     clientPort: ifGiven("client-port", values.clientPort),
     clientScheme: ifGiven("client-scheme", values.clientScheme),
+    clientHost: ifGiven("client-host", values.clientHost),
     srvName: ifGiven("srv-name", values.srvName),
   };
 }

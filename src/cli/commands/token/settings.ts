@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { defineCommand, printNote, syncOutput } from "#cli/support/command.ts";
 import { rejectOwnerKeyFile, saveOwnerKey } from "#cli/support/owner-key.ts";
-import { CLIENT_SCHEME_FLAG, FOLLOW_FLAG, SERVICE_FLAGS, SETTING_FLAGS } from "#cli/support/service-flags.ts";
+import { CLIENT_URL_FLAGS, FOLLOW_FLAG, SERVICE_FLAGS, SETTING_FLAGS } from "#cli/support/service-flags.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { chooseClient, createAdminClient, printLines } from "./admin-client.ts";
@@ -12,35 +12,44 @@ export const set = defineCommand({
   flags: {
     Settings: {
       "client-port": SETTING_FLAGS["client-port"],
-      "client-scheme": CLIENT_SCHEME_FLAG,
+      ...CLIENT_URL_FLAGS,
       follow: FOLLOW_FLAG,
     },
     Output: { json: boolean("print JSON") },
     ...SERVICE_FLAGS,
   },
-  help: `quorate token set: change the port or scheme of a token's client records, or stop following its cluster
+  help: `quorate token set: change where a token's client records lead, or stop following its cluster
 
 Usage: quorate token set HASH|TOKEN|URL [FLAGS]
 
---client-port and --client-scheme win over what the members advertise. A setting stays as it is unless
-you give its flag. To remove it, give --client-port=0 or an empty --client-scheme=. With
---follow=false, the service stops looking at the cluster and forgets what it has seen, so the client
-records return to the token's own members.
+--client-port and --client-scheme win over what the members advertise. The records lead to the hosts
+of the members' peer URLs. If clients use another network, --client-host advertised publishes the
+members' client URLs instead. With --follow=false, the service stops looking at the cluster, and the
+client records keep the last members that it saw.
+
+A setting stays as it is unless you give its flag. To remove it, give --client-port=0, or an empty
+--client-scheme= or --client-host=.
 
 The token's URL is enough, unless the token has an owner key. In that case, put that key or an admin
 key in --access-key-file, and name the service with --server.
 `,
-  examples: ['quorate token set "$URL" --client-port 4001'],
+  examples: [
+    'quorate token set "$URL" --client-port 4001',
+    'quorate token set "$URL" --client-host advertised',
+  ],
   argumentWords: [],
   argumentsMax: 1,
   async run(values, [token], { given }) {
     const settings = {
       clientPort: given.has("client-port") ? values.clientPort : undefined,
       clientScheme: given.has("client-scheme") ? values.clientScheme : undefined,
+      clientHost: given.has("client-host") ? values.clientHost : undefined,
       follow: given.has("follow") ? values.follow : undefined,
     };
     if (!token || Object.values(settings).every((value) => value === undefined))
-      throw new UsageError("expected the token's URL, and --client-port, --client-scheme or --follow");
+      throw new UsageError(
+        "expected the token's URL, and --client-port, --client-scheme, --client-host or --follow",
+      );
     const result = await chooseClient(token, values, given).setSettings(token, settings);
     for (const warning of result.warnings) printNote(`warning: ${warning}`);
     const lines = result.settings.map(formatSettingChange);

@@ -27,6 +27,7 @@ export function toTokenQuery(token: Omit<NewToken, "size">): ServiceQuery {
     domain: token.domain,
     "client-port": token.clientPort === 0 ? "" : token.clientPort,
     "client-scheme": token.clientScheme,
+    "client-host": token.clientHost,
     "srv-name": token.srvName,
     follow: token.follow,
     "owner-key": token.ownerKey || undefined,
@@ -50,7 +51,8 @@ export function buildListRequest(list: MemberList): ServiceRequest {
 }
 
 /** @throws UsageError for an option that only the other kinds of token take. */
-export function checkSignedOptions({ members = [], clientScheme, follow, ownerKey }: NewToken): void {
+export function checkSignedOptions(token: NewToken): void {
+  const { members = [], clientScheme, clientHost, follow, ownerKey } = token;
   if (members.length > 0)
     throw new UsageError(
       "a signed token cannot list members in advance, because each machine signs its own registration",
@@ -61,6 +63,7 @@ export function checkSignedOptions({ members = [], clientScheme, follow, ownerKe
   };
   if (clientScheme !== undefined)
     reject("takes no client scheme, because its cluster reports its client URLs");
+  if (clientHost !== undefined) reject("takes no client host, because its cluster reports its client URLs");
   if (follow !== undefined) reject("takes no follow setting, because the service never looks at its cluster");
   if (ownerKey === true) reject("has no owner key, because its secret does that job");
 }

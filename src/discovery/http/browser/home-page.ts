@@ -39,7 +39,16 @@ const CARRIED_PARAMETERS = ["srv-name", "follow", "owner-key"];
 /** A cluster starts from its size, with an open token, or from its members, with a DNS token. */
 export type StartFrom = "size" | "members";
 
-const FIELDS = ["size", "key", "label", "domain", "member", "client-port", "client-scheme"] as const;
+const FIELDS = [
+  "size",
+  "key",
+  "label",
+  "domain",
+  "member",
+  "client-port",
+  "client-scheme",
+  "client-host",
+] as const;
 type Field = (typeof FIELDS)[number];
 
 const FIELD_BY_CODE: Partial<Record<ErrorCode, Field>> = {
@@ -138,7 +147,7 @@ function describeEnd({ isEvicted, reason }: Tombstone): string {
 
 function renderTokenForm(root: string, options: ServeOptions, from: StartFrom, filled?: FilledForm): Markup {
   const settings = listSettingFields(options);
-  const settingNames = [...settings.map(({ name }) => name), "client-scheme"];
+  const settingNames = [...settings, ...CHOICE_FIELDS].map(({ name }) => name);
   const shown = [from === "size" ? "size" : "member", "key", ...settingNames];
   const isInline = shown.includes(findInvalidField(filled) ?? "");
   const hasSettings = settingNames.some((name) => filled?.input.get(name));
@@ -157,7 +166,7 @@ ${options.access.newKeyFile ? renderKeyField(filled) : ""}
 <details class="fields"${hasSettings ? html` open` : ""}>
 <summary>More options</summary>
 ${settings.map((field) => renderSettingField(field, filled))}
-${renderClientSchemeField(filled)}
+${CHOICE_FIELDS.map((field) => renderChoiceField(field, filled))}
 </details>
 <button>Create token</button>
 </form>`;
@@ -232,11 +241,36 @@ function renderSettingField(
 ${renderFieldError(name, filled)}`;
 }
 
-function renderClientSchemeField(filled: FilledForm | undefined): Markup {
-  const given = filled?.input.get("client-scheme");
-  return html`<label>Client scheme <span>Choose one if clients use TLS and peers do not, or the reverse.</span>
-<select name="client-scheme"${renderInvalidAttributes("client-scheme", filled)}><option value="">Same as the peer URLs</option>${["http", "https"].map((scheme) => html`<option${scheme === given ? html` selected` : ""}>${scheme}</option>`)}</select></label>
-${renderFieldError("client-scheme", filled)}`;
+interface ChoiceField extends SettingField {
+  /** The values besides the default, which `placeholder` describes. */
+  readonly choices: readonly string[];
+}
+
+const CHOICE_FIELDS: readonly ChoiceField[] = [
+  {
+    name: "client-scheme",
+    label: "Client scheme",
+    hint: "Choose one if clients use TLS and peers do not, or the reverse.",
+    placeholder: "Same as the peer URLs",
+    choices: ["http", "https"],
+  },
+  {
+    name: "client-host",
+    label: "Client host",
+    hint: "Choose advertised if the members serve clients on another network than their peers.",
+    placeholder: "Same as the peer URLs",
+    choices: ["advertised"],
+  },
+];
+
+function renderChoiceField(
+  { name, label, hint, placeholder, choices }: ChoiceField,
+  filled: FilledForm | undefined,
+): Markup {
+  const given = filled?.input.get(name);
+  return html`<label>${label} <span>${hint}</span>
+<select name="${name}"${renderInvalidAttributes(name, filled)}><option value="">${placeholder}</option>${choices.map((choice) => html`<option${choice === given ? html` selected` : ""}>${choice}</option>`)}</select></label>
+${renderFieldError(name, filled)}`;
 }
 
 function renderInvalidAttributes(field: Field, filled: FilledForm | undefined): Markup | "" {

@@ -44,12 +44,27 @@ test("the settings win over what the service sees, until they are removed as the
   expect((await readStatus(url)).client_endpoints).toEqual(["http://127.0.0.1:4001"]);
 
   expect((await runHere(["token", "set", url, "--follow=false"])).stderr).toContain(
-    "the client records now lead to no member instead of http://127.0.0.1:4001",
+    "the client records keep the last members",
   );
   const { observed, client_endpoints } = await readStatus(url);
-  expect([observed?.state, client_endpoints]).toEqual(["unobserved", []]);
+  expect([observed?.state, client_endpoints]).toEqual(["unobserved", ["http://127.0.0.1:4001"]]);
   await followAdvice(observed?.problem, url);
   await expect.poll(async () => (await readStatus(url)).observed?.state).toBe("healthy");
+});
+
+test("new, token set and set-members each set --client-host, and an empty value removes it", async () => {
+  const { url: server } = await startService();
+  const url = (
+    await runHere(["new", `--server=${server}`, MEMBER, "--client-host=advertised"])
+  ).stdout.trim();
+  expect((await readStatus(url)).settings).toEqual({ "client-host": "advertised" });
+  await runHere(["token", "set", url, "--client-host="]);
+  expect((await readStatus(url)).settings).toBeUndefined();
+  const list = ["token", "set-members", url, "a=http://10.0.0.1:2380"];
+  expect((await runHere([...list, "--client-host=advertised"])).stdout).toContain("clients can reach");
+  await runHere(list);
+  expect((await readStatus(url)).settings).toEqual({ "client-host": "advertised" });
+  expect((await runHere(["token", "set", url, "--client-host=a"])).stderr).toContain("peer or advertised");
 });
 
 test("token set changes a custom token by its URL", async () => {
@@ -71,7 +86,7 @@ test("bad settings and signed tokens get a clear error", async () => {
   const signed = await admin.create({ size: 3, signed: true });
   await expect(admin.setSettings(signed.url, { follow: false })).rejects.toThrow("a signed token");
   await expect(admin.issueOwnerKey(signed.url)).rejects.toThrow("a signed token");
-  for (const flag of ["--follow=false", "--owner-key"])
+  for (const flag of ["--follow=false", "--client-host=advertised", "--owner-key"])
     expect((await runHere(["new", `--server=${server}`, "--signed", flag])).code).toBe(2);
 });
 
