@@ -1,6 +1,7 @@
 /** When the service looks. The test moves the clocks, and stands in for the network, so nothing opens a connection. */
 import { expect, test, vi } from "vitest";
 import { StoreError, UNREACHABLE } from "#discovery/registry/store.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import type { Followed } from "#discovery/rules/follow/known-members.ts";
 import type { TokenSettings } from "#discovery/rules/settings.ts";
 import { getMembers } from "#etcd-api/peers/peer-requests.ts";
@@ -118,6 +119,22 @@ test("the sweep looks at ten tokens a second, once each, and delays no live clus
   expect([dead.length, new Set(dead).size]).toEqual([100, 100]);
   expect(asked.length - dead.length).toBeGreaterThanOrEqual(3);
 });
+
+test.for([
+  [9900, 3],
+  [10_100, 0],
+] as const)(
+  "beside %i more recent silent tokens, a silent one gets %i hourly looks in three hours",
+  async ([others, looks]) => {
+    const { lan, countLooks, getFollower } = await startFollowing();
+    lan.stop(1);
+    await countLooks(12 * HOUR_S, HOUR_S);
+    for (let n = 0; n < others; n++) getFollower().noteRead(n.toString(16).padStart(32, "0") as Token);
+    await countLooks(60, 60);
+    await countLooks(2 * HOUR_S, 600);
+    expect(await countLooks(3 * HOUR_S, 600)).toBe(looks);
+  },
+);
 
 test("the sweep leaves out a token with follow=false", async () => {
   const service = await startFollowing([1], { isOff: true });
