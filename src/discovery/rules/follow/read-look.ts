@@ -35,10 +35,13 @@ export function readLook(cluster: Followed, candidate: Candidate | undefined, lo
     const reading = readWith(believed);
     return lacksLeader(reading, look) ? readWith(undefined) : reading;
   }
-  for (const { url, cluster: view } of candidate?.kinship === undefined && look.clients ? answers : []) {
+  const mayShowLeader = candidate?.kinship === undefined && (look.clients ?? look.sync) !== undefined;
+  for (const { url, cluster: view } of mayShowLeader ? answers : []) {
     if (view.members.length > MEMBERS_MAX) continue;
     const reading = readWith(view);
-    if (reading.known.some((it) => it.addresses.includes(url) && serves(it, reading))) return reading;
+    // A sync only gets a list from a member that has just served it a linearizable read.
+    if (reading.known.some((it) => it.addresses.includes(url) && (look.sync || serves(it, reading))))
+      return reading;
   }
   return readWith(undefined);
 }
