@@ -63,14 +63,19 @@ export class Site {
   }
 
   /** @param store With `etcd`, two front ends share the registry. */
-  static async open(context: TestContext, found: Found<EtcdBinaries>, store = "sqlite"): Promise<Site> {
+  static async open(
+    context: TestContext,
+    found: Found<EtcdBinaries>,
+    store = "sqlite",
+    env: Readonly<Record<string, string>> = {},
+  ): Promise<Site> {
     const [lab, [programs]] = openLab(
       context,
       requireBoth(requireBoth(found, findProgram("dig")), namespaces),
     );
     const addresses = [SERVICE_HOST, ...[1, 2, 3, 4, 5, 6].map(toHost)];
     const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
-    const options = { place, host: SERVICE_HOST, port: 8087, dns: "127.0.0.1:53" };
+    const options = { place, host: SERVICE_HOST, port: 8087, dns: "127.0.0.1:53", env };
     if (store === "sqlite")
       return new Site(lab, place, programs, await Quorate.start(lab, options), undefined);
 
