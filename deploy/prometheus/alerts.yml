@@ -235,13 +235,13 @@ groups:
         annotations:
           summary: "clusters that have stopped reporting: {{ $value }}; find them with quorate token list, and check their members or delete their tokens"
 
-      # The next four alerts cover open and DNS tokens. Each cluster only counts for its worst fault.
+      # The remaining alerts cover open and DNS tokens. Each cluster only counts for its worst fault.
       - alert: ClustersLostMajority
         expr: max by (job) (quorate_observed_faults{fault="lost_majority"}) > 0
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "clusters in which only a minority answers: {{ $value }}; find them with quorate token list --state silent, and start their members"
+          summary: "clusters that have lost their majority: {{ $value }}; see the reasons in quorate token list --state silent"
 
       - alert: ClustersNotAnswering
         # Such a cluster may have been destroyed on purpose, so it only counts for a day.
@@ -250,6 +250,20 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "clusters in which no member answers: {{ $value }}; find them with quorate token list --state silent, and check their members or delete their tokens"
+
+      - alert: ClustersUnconfirmed
+        expr: max by (job) (quorate_observed_faults{fault="unconfirmed"}) > 0
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "clusters in whose place another one answers: {{ $value }}; confirm a restore at /admin, or delete the token"
+
+      - alert: ClustersWithAlarm
+        expr: max by (job) (quorate_observed_faults{fault="alarm"}) > 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "clusters that reject writes because of an alarm: {{ $value }}; see the reasons in quorate token list --state degraded"
 
       - alert: ClustersWithStranger
         expr: max by (job) (quorate_observed_faults{fault="stranger"}) > 0
@@ -263,7 +277,22 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "clusters with a member that is down: {{ $value }}; find them with quorate token list --state degraded, and start or replace it"
+          summary: "clusters with a member that is not known to serve: {{ $value }}; see the reasons in quorate token list --state degraded"
+
+      - alert: ClustersNotSynced
+        expr: max by (job) (quorate_observed_faults{fault="sync_stopped"}) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "clusters whose sync has stopped: {{ $value }}; find them with quorate token list --state unobserved, and check the timer and the certificate of quorate token sync"
+
+      - alert: ClustersUnobserved
+        # The delay leaves time for the first looks after the service itself was down.
+        expr: max by (job) (quorate_observed_faults{fault="unobserved"}) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "clusters that the service no longer sees: {{ $value }}; find them with quorate token list --state unobserved, and see why with quorate token show"
 
   # These metrics exist only with --store etcd. Conflicts have no alert, because members that start together cause them.
   - name: quorate-store

@@ -120,7 +120,7 @@ export async function startServing(
         logger: logger.child({ caller: "discovery/follow" }),
       });
     parts.defer(() => follower?.close());
-    discovery.observed.start();
+    discovery.observed.start(follower);
     const backups = await store.serveBackups?.();
     if (backups !== undefined) parts.defer(() => backups.close());
 

@@ -50,7 +50,7 @@ function adviseRaise(hasAgent = false): string {
 }
 
 /** Returns one finding for each kind of alarm, however many members have raised it. */
-export function checkAlarms({ alarms, members }: ClusterFacts): readonly Finding[] {
+export function checkAlarms({ alarms, members, hasAgents }: ClusterFacts): readonly Finding[] {
   return [...Map.groupBy(alarms, ({ type }) => type)].map(([type, raised]) => {
     // The member may have been removed since, and a CORRUPT alarm need not name one.
     const names = [...new Set(raised.map(({ member }) => member))].map(
@@ -58,16 +58,24 @@ export function checkAlarms({ alarms, members }: ClusterFacts): readonly Finding
     );
     const alarm = describeMachines(names, `has raised the ${type} alarm, which blocks writes`);
     return type === "NOSPACE"
-      ? createFinding("alarm_nospace", `the database is full: ${alarm}`, adviseFull(members), names)
+      ? createFinding(
+          "alarm_nospace",
+          `the database is full: ${alarm}`,
+          adviseFull(members, hasAgents),
+          names,
+        )
       : createFinding("alarm_corrupt", alarm, `${REPAIR_CORRUPTION}; then replace that member`, names);
   });
 }
 
-function adviseFull(members: readonly MemberFacts[]): string {
+function adviseFull(members: readonly MemberFacts[], hasAgents: boolean): string {
   const serving = members.filter(({ serves }) => serves);
   if (serving.length === 0) return "once the cluster has a quorum, check again";
   const { database } = serving.find(({ claim }) => claim === "leader") ?? serving[0] ?? {};
-  if (database?.revision === undefined) return "run `quorate status`, which says how to make room";
+  if (database?.revision === undefined)
+    return hasAgents
+      ? "run `quorate status`, which says how to make room"
+      : "make room as described in `quorate docs cluster/space`";
   const { revision, compactRevision = 0, managesSpace } = database;
   const straggler = members.find((member) => !hasQuotaRoom(member.database));
   // If the leader has room for the same keys, then neither a compaction nor a deletion is needed.

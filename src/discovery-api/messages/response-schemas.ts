@@ -205,12 +205,22 @@ export const STATUS_OBSERVED_MEMBER = defineObject<status.StatusObservedMember>(
     "how it is. `failing` means that it runs but does not serve clients, `stranger` that another cluster answers at its address, and `absent` that a DNS token lists it although its cluster does not",
   ),
   version: describeOptional(TEXT, "its version of etcd"),
+  checked: describeOptional(
+    BOOLEAN,
+    "for a voter that answers the service: whether its client port is known to serve. If not, only its peer port answers",
+  ),
+  leader: describeOptional(
+    BOOLEAN,
+    "true for the leader. Like the next two fields, it is only known if the service can read the members' status",
+  ),
+  db_bytes: describeOptional(INTEGER, "size of its database, which can be an hour behind"),
+  alarms: describeOptional(v.array(TEXT), "the alarms that it has raised, such as `NOSPACE`"),
 });
 
 export const STATUS_OBSERVED = defineObject<status.StatusObserved>({
   state: describe(
     OBSERVED_STATE,
-    "how the cluster is. It is `degraded` if a member is down or a stranger, `silent` if no majority answers any more, and `superseded` if another token has founded a cluster in its place",
+    "how the cluster is. It is `degraded` if it has an alarm or a voter is not known to serve, `silent` if it has lost its majority or its leader, `unobserved` if nobody sees it, and `superseded` if another token has founded a cluster in its place",
   ),
   source: describeOptional(
     defineChoice(["service", "sync"]),
@@ -221,6 +231,10 @@ export const STATUS_OBSERVED = defineObject<status.StatusObserved>({
     "time at which a majority last answered. While one does, this can be an hour behind",
   ),
   problem: describeOptional(TEXT, "why the cluster is `unobserved`, and what to do"),
+  offered_cluster_id: describeOptional(
+    TEXT,
+    "the ID of another cluster that answers in its place, which the owner can confirm as a restore",
+  ),
   members: describe(
     v.array(STATUS_OBSERVED_MEMBER),
     "the members that were last seen, or else those of the token",
@@ -274,7 +288,7 @@ const STATUS_FIELDS = {
   observed: describeOptional(STATUS_OBSERVED, "the running cluster of a complete open token or a DNS token"),
   problems: describeOptional(
     v.array(TEXT),
-    "why the cluster is not healthy, the worst first. It is absent whenever `health` is",
+    "why the cluster is not healthy, the worst first. It is absent until the cluster has formed",
   ),
   last_backup_at: describeOptional(TIME, "time of the newest good backup"),
   announcements: describeOptional(

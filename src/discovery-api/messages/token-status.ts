@@ -83,6 +83,10 @@ export interface StatusObservedMember {
   readonly role: "member" | "learner";
   readonly condition: ObservedCondition;
   readonly version?: string | undefined;
+  readonly checked?: boolean | undefined;
+  readonly leader?: boolean | undefined;
+  readonly db_bytes?: number | undefined;
+  readonly alarms?: readonly string[] | undefined;
 }
 
 /** What the service has seen of the cluster of an open token or a DNS token. */
@@ -91,6 +95,7 @@ export interface StatusObserved {
   readonly source?: "service" | "sync" | undefined;
   readonly seen_at?: TimeText | undefined;
   readonly problem?: string | undefined;
+  readonly offered_cluster_id?: string | undefined;
   readonly members: readonly StatusObservedMember[];
 }
 

@@ -93,6 +93,7 @@ async function listTokens({ discovery, follower }: HttpServices, c: HttpContext)
     olderThanMs: given["older-than"],
     newerThanMs: given["newer-than"],
     cursor: decodeCursor(given.cursor),
+    watcher: follower,
   });
   const tokens = clusters.map((cluster) => summarizeToken(cluster, discovery.systemNow(), follower));
   return respond({ tokens, next: encodeCursor(next) });

@@ -1,18 +1,27 @@
 /** The part of a token's status that describes its running cluster. */
 import type { StatusObserved, StatusObservedMember } from "#discovery-api/messages/token-status.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
-import { getObservedCondition, getObservedState } from "../rules/follow/condition.ts";
+import { isChecked, listMembers } from "../rules/follow/condition.ts";
 import { SYNC_ADVICE } from "../rules/follow/follow-warnings.ts";
-import { type Followed, listKnownMembers } from "../rules/follow/known-members.ts";
+import type { Assessment } from "../rules/follow/judge-observation.ts";
+import { type Followed, isFollowable } from "../rules/follow/known-members.ts";
 import type { HttpServices } from "./context.ts";
 
-export function buildObservedStatus(services: HttpServices, cluster: Followed): StatusObserved {
+/** Returns undefined unless the token is a complete open token or a DNS token. */
+export function buildObservedStatus(
+  services: HttpServices,
+  cluster: TokenCluster,
+  assessment: Assessment | undefined,
+): StatusObserved | undefined {
+  if (assessment === undefined || !isFollowable(cluster)) return undefined;
   const { observation } = cluster;
-  const state = getObservedState(cluster, services.discovery.systemNow());
-  const members = listKnownMembers(cluster).map((member): StatusObservedMember => {
-    const { listed, observed, name, isVoter } = member;
-    const condition = getObservedCondition(observation, member);
-    const isOutdated = state === "unobserved" && (condition === "answers" || condition === "down");
+  const { state, seenAt, answering } = assessment;
+  // Only the service's own looks read Status.
+  const current = answering === undefined || observation?.isSynced ? undefined : observation;
+  const members = listMembers(cluster).map((member): StatusObservedMember => {
+    const { listed, observed, name, isVoter, condition } = member;
+    const isOutdated = state === "unobserved" && ["answers", "failing", "down"].includes(condition);
+    const alarms = current?.alarms?.filter((it) => it.member === observed?.id).map(({ type }) => type);
     return {
       id: observed?.id ?? (cluster.kind === "open" ? listed?.id : undefined),
       name,
@@ -21,14 +30,19 @@ export function buildObservedStatus(services: HttpServices, cluster: Followed): 
       role: isVoter ? "member" : "learner",
       condition: isOutdated ? "unknown" : condition,
       version: observed?.version,
+      checked: current && condition === "answers" && isVoter ? isChecked(current, member) : undefined,
+      leader:
+        (condition === "answers" && observed !== undefined && observed.id === current?.leaderId) || undefined,
+      db_bytes: current && observed?.dbBytes,
+      alarms: alarms?.length ? alarms : undefined,
     };
   });
-  const seenAt = observation?.seenAt;
   return {
     state,
     source: seenAt === undefined ? undefined : observation?.isSynced ? "sync" : "service",
     seen_at: seenAt === undefined ? undefined : new Date(seenAt).toISOString(),
     problem: state === "unobserved" ? explainUnobserved(services, cluster) : undefined,
+    offered_cluster_id: observation?.offeredId,
     members,
   };
 }

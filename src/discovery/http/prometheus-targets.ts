@@ -11,7 +11,10 @@ const TARGETS_MAX = 30_000;
 /** Other requests get a turn after this many tokens. */
 const STEP_TOKENS = 100;
 
-export async function serveTargets({ discovery, options }: HttpServices, c: HttpContext): Promise<Response> {
+export async function serveTargets(
+  { discovery, options, follower }: HttpServices,
+  c: HttpContext,
+): Promise<Response> {
   // After an error, Prometheus keeps the targets that it has. It would drop those that a partial list lacks.
   if (discovery.observed.isLoading || discovery.storage.state.isCounting)
     return plainTextError(503, "the service is still reading its tokens; try again in a minute");
@@ -19,7 +22,7 @@ export async function serveTargets({ discovery, options }: HttpServices, c: Http
   for await (const cluster of readCandidates(discovery, c.req.raw.signal)) {
     // On a public service, a stranger could otherwise make the operator's Prometheus connect to any address.
     if (options.publicHost !== undefined && cluster.createdBy === undefined) continue;
-    groups.push(...listTargetGroups(cluster, options.clientPort, discovery.systemNow()));
+    groups.push(...listTargetGroups(cluster, options.clientPort, discovery.systemNow(), follower));
     if (groups.length >= TARGETS_MAX) break;
   }
   return c.json(groups, 200, NO_STORE);

@@ -1,6 +1,8 @@
 /** Requests to the discovery service, independent of the protocol that carried them. Pure. */
+
 import type { ObservedState } from "#discovery-api/messages/token-status.ts";
 import type { Envelope, SignedMessage } from "#discovery-api/signed/messages.ts";
+import type { Watcher } from "./admin/fleet.ts";
 import type { ClusterState, DnsMember, MemberId, Protocol, Token, TokenCluster } from "./cluster.ts";
 import type { TokenSettings } from "./settings.ts";
 
@@ -70,8 +72,9 @@ export interface TokenQuery {
   readonly label?: string | undefined;
   readonly createdBy?: string | undefined;
   readonly domain?: string | undefined;
-  /** The state of the token, or a result of `getRunningState`. */
+  /** The state of the token, or that of its cluster according to `assessCluster`, which needs the `watcher`. */
   readonly state?: ClusterState | ObservedState | undefined;
+  readonly watcher?: Watcher | undefined;
   /** A result of `hashToken`. */
   readonly hash?: string | undefined;
   /** Selects the tokens that have an open refusal (see `listOpenRefusals`). */

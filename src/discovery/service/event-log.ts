@@ -12,8 +12,9 @@ import { type Counts, toDurationClass } from "../rules/admin/activity.ts";
 import type { Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
 import { getWantedSize } from "../rules/current-members.ts";
 import type { EditedMember } from "../rules/dns/dns-token.ts";
-import { getObservedCondition, getObservedState } from "../rules/follow/condition.ts";
-import { type Followed, isFollowable, listKnownMembers } from "../rules/follow/known-members.ts";
+import { listMembers } from "../rules/follow/condition.ts";
+import { judgeObservation } from "../rules/follow/judge-observation.ts";
+import { type Followed, getFollowedId, isFollowable } from "../rules/follow/known-members.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { RegistrationPlan } from "../rules/registration/register-member.ts";
 import type { Caller } from "../rules/requests.ts";
@@ -26,6 +27,8 @@ export type TokenEvent =
   | "token complete"
   | "token extended"
   | "cluster observed"
+  | "cluster adopted"
+  | "cluster confirmed"
   | "cluster accepted"
   | "members reported"
   | "token resized"
@@ -176,13 +179,19 @@ export class EventLog {
   #logObservation(before: Followed, after: Followed, caller: Caller | undefined): void {
     if (after.observation === before.observation || after.observation === undefined) return;
     const describe = (cluster: Followed): LogFields => ({
-      state: getObservedState(cluster, cluster.observation?.seenAt ?? 0),
+      state: judgeObservation(cluster, cluster.observation?.seenAt ?? 0).state,
       "cluster-id": cluster.observation?.clusterId,
-      members: listKnownMembers(cluster).map(
-        (member) =>
-          `${redactTokens(truncate(member.name, 64), cluster)}: ${getObservedCondition(cluster.observation, member)}`,
+      members: listMembers(cluster).map(
+        ({ name, condition }) => `${redactTokens(truncate(name, 64), cluster)}: ${condition}`,
       ),
+      alarms: cluster.observation?.alarms?.map(({ type }) => type),
     });
+    const { adoptedAt, clusterId } = after.observation;
+    if (adoptedAt !== before.observation?.adoptedAt)
+      this.write("cluster adopted", after, caller, {
+        "cluster-id": clusterId,
+        "old-cluster-id": getFollowedId(before),
+      });
     const fields = describe(after);
     if (JSON.stringify(fields) !== JSON.stringify(describe(before)))
       this.write("cluster observed", after, caller, fields);

@@ -12,6 +12,7 @@ import { rejectRequest } from "../rules/rejection.ts";
 import type { Caller } from "../rules/requests.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
 import { requireLive } from "../rules/token-state.ts";
+import type { EventLog } from "./event-log.ts";
 import type { ChangeOutcome, TokenChanges } from "./token-changes.ts";
 
 export interface RecordedLook extends Observed {
@@ -22,8 +23,10 @@ export interface RecordedLook extends Observed {
 export class Following {
   readonly #changes: TokenChanges;
   readonly #rules: Rules;
+  readonly #events: EventLog;
 
-  constructor(changes: TokenChanges, rules: Rules) {
+  constructor(changes: TokenChanges, rules: Rules, events: EventLog) {
+    this.#events = events;
     this.#changes = changes;
     this.#rules = rules;
   }
@@ -69,6 +72,9 @@ export class Following {
         return { ...synced, state: postponeExpiry(this.#rules, synced.state, now) };
       },
     );
+    // The command repeats its request while a member may be restarting.
+    if (request.switch_to !== undefined && request.memory === undefined && result.outcome === "seen")
+      this.#events.write("cluster confirmed", result.state, caller, { "cluster-id": request.switch_to });
     return result;
   }
 

@@ -9,11 +9,12 @@ import type { ChangeListener, SyncListeners } from "../registry/change-listeners
 import type { RegistryVersion } from "../registry/journal.ts";
 import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
 import type { OnDamaged, StoreStats } from "../registry/store.ts";
-import { getRunningState } from "../rules/admin/fleet.ts";
+import { assessCluster } from "../rules/admin/fleet.ts";
 import { hasWords } from "../rules/admin/search-words.ts";
 import { getClusterState, type Token, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
 import { getDnsLabel } from "../rules/dns/dns-label.ts";
 import { isHashedLabel, normalizeDomain, plainLabelToToken } from "../rules/dns/domain-name.ts";
+import { isFollowable } from "../rules/follow/known-members.ts";
 import { estimateBytes } from "../rules/footprint.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import { listOpenRefusals } from "../rules/registration/refused-registrations.ts";
@@ -196,7 +197,7 @@ function matchesQuery(cluster: TokenCluster, query: TokenQuery, now: number): bo
     (createdBy === undefined || createdBy === cluster.createdBy) &&
     (domain === undefined ||
       (cluster.settings.domain !== undefined && normalizeDomain(domain) === cluster.settings.domain)) &&
-    (state === undefined || state === getClusterState(cluster) || state === getRunningState(cluster, now)) &&
+    (state === undefined || state === getState(cluster, query, now)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs) &&
     (refused !== true || listOpenRefusals(cluster, now).length > 0) &&
@@ -228,4 +229,11 @@ export function createTokenClock(
       );
   };
   return new ExpiryClock({ ...times, toleranceMs: TOLERANCE_MS, settlesMs: JUMP_SETTLES_MS, onJump });
+}
+
+/** Returns the kind of state that the query asks for. A search reads every token, so it avoids the judge where it can. */
+function getState(cluster: TokenCluster, { state, watcher }: TokenQuery, now: number): TokenQuery["state"] {
+  if (state === "waiting" || state === "complete") return getClusterState(cluster);
+  if (isFollowable(cluster) && cluster.observation === undefined) return "unobserved";
+  return assessCluster(cluster, now, watcher)?.state;
 }

@@ -7,9 +7,10 @@ import type { Logger } from "pino";
 import type { ObservedState } from "#discovery-api/messages/token-status.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { Registry } from "../registry/registry.ts";
-import { type Fault, findFault } from "../rules/admin/fleet.ts";
+import type { Watcher } from "../rules/admin/fleet.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
-import { getObservedState, STALE_MS } from "../rules/follow/condition.ts";
+import { STALE_MS } from "../rules/follow/condition.ts";
+import { FAULT_KINDS, type Fault, judgeObservation } from "../rules/follow/judge-observation.ts";
 import { isFollowable } from "../rules/follow/known-members.ts";
 import { logFailure } from "./log-failure.ts";
 
@@ -24,6 +25,8 @@ export interface ObservedToken {
   readonly seenAt: number;
   /** Set while the cluster needs attention. */
   readonly fault?: Fault | undefined;
+  /** Set if the cluster counts as unobserved once `seenAt` is too old, which takes no write. */
+  readonly staleKind?: "sync_stopped" | "unobserved" | undefined;
   readonly createdBy?: string | undefined;
 }
 
@@ -38,6 +41,7 @@ export class ObservedTokens {
   /** The tokens that have changed during the running search, whose pages may be older. Undefined while there is none. */
   #changed: Set<Token> | undefined;
   #prunedAt = 0;
+  #watcher: Watcher | undefined;
 
   constructor(registry: Registry, now: () => number, logger: Logger, stopping: AbortSignal) {
     this.#registry = registry;
@@ -51,8 +55,13 @@ export class ObservedTokens {
     return this.#changed !== undefined;
   }
 
+  get watcher(): Watcher | undefined {
+    return this.#watcher;
+  }
+
   /** Searches the registry in the background, and follows its changes from now on. */
-  start(): void {
+  start(watcher: Watcher | undefined): void {
+    this.#watcher = watcher;
     this.#registry.listeners.add(
       ({ token, before, after }) => {
         if (![before, after].some((it) => isFollowable(it) && it.observation !== undefined)) return;
@@ -68,17 +77,19 @@ export class ObservedTokens {
   *list(): Generator<readonly [Token, ObservedToken]> {
     const now = this.#now();
     for (const [token, entry] of this.#entries) {
-      const { state, seenAt } = entry;
-      const isStale = (state === "healthy" || state === "degraded") && now - seenAt > STALE_MS;
-      const current = now < (entry.fault?.until ?? Number.POSITIVE_INFINITY) ? entry : { state, seenAt };
-      if (now - seenAt < REMEMBERED_MS) yield [token, isStale ? { state: "unobserved", seenAt } : current];
+      const { state, seenAt, fault, staleKind, createdBy } = entry;
+      const until = seenAt + REMEMBERED_MS;
+      if (now >= until) continue;
+      if (staleKind !== undefined && now - seenAt > STALE_MS)
+        yield [token, { state: "unobserved", seenAt, fault: { kind: staleKind, until }, createdBy }];
+      else yield [token, now < (fault?.until ?? until) ? entry : { state, seenAt }];
     }
   }
 
   /** Counts the clusters in each state, and those with each fault. */
   count(): { states: Record<ObservedState, number>; faults: Record<Fault["kind"], number> } {
     const states = { healthy: 0, degraded: 0, silent: 0, superseded: 0, unobserved: 0 };
-    const faults = { lost_majority: 0, silent: 0, stranger: 0, member_down: 0 };
+    const faults = Object.fromEntries(FAULT_KINDS.map((kind) => [kind, 0])) as Record<Fault["kind"], number>;
     for (const [, { state, fault }] of this.list()) {
       states[state]++;
       if (fault !== undefined) faults[fault.kind]++;
@@ -98,12 +109,10 @@ export class ObservedTokens {
       this.#entries.delete(token);
       return undefined;
     }
-    const entry = {
-      state: getObservedState(cluster, seenAt),
-      seenAt,
-      fault: findFault(cluster, now),
-      createdBy: cluster.createdBy,
-    };
+    const { state, fault } = judgeObservation(cluster, seenAt, this.#watcher?.mayLookAt(cluster) === true);
+    const { state: stored, isSynced } = cluster.observation ?? {};
+    const staleKind = stored !== "seen" ? undefined : isSynced ? "sync_stopped" : "unobserved";
+    const entry: ObservedToken = { state, seenAt, fault, staleKind, createdBy: cluster.createdBy };
     this.#entries.set(cluster.token, entry);
     return entry;
   }

@@ -8,6 +8,7 @@ import {
   requireEditable,
 } from "../rules/dns/dns-token.ts";
 import { type EditedSettings, editSettings, requireUnsigned, setOwnerKey } from "../rules/edit-token.ts";
+import { confirmCluster } from "../rules/follow/observe.ts";
 import type { Caller, ListEdit, MemberEdit } from "../rules/requests.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
 import type { TokenSettings } from "../rules/settings.ts";
@@ -45,6 +46,21 @@ export class TokenEdits {
     }));
     this.#events.write("owner key issued", result.state, caller);
     return result.state;
+  }
+
+  /**
+   * Records that the offered cluster is the token's own. Nothing changes if that cluster is no longer offered.
+   * @throws RefusedError like `setSettings`.
+   */
+  async confirmCluster(token: Token, clusterId: string, caller: Caller): Promise<void> {
+    const { result } = await this.#changes.apply({ token, caller, refusal: "edit refused" }, (state) => {
+      const cluster = requireUnsigned(requireLive(state, caller));
+      const isNew = cluster.observation?.confirmedId !== clusterId;
+      const confirmed = isNew ? confirmCluster(cluster, clusterId) : undefined;
+      return { state: confirmed ?? cluster, quota: "essential" as const, confirmed };
+    });
+    if (result.confirmed)
+      this.#events.write("cluster confirmed", result.state, caller, { "cluster-id": clusterId });
   }
 
   /**

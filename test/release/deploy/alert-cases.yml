@@ -272,13 +272,21 @@ tests:
         values: 0x4 3x25
       - series: quorate_observed_faults{job="quorate", instance="a", fault="member_down"}
         values: 4x29
+      - series: quorate_observed_faults{job="quorate", instance="a", fault="unconfirmed"}
+        values: 5x29
+      - series: quorate_observed_faults{job="quorate", instance="a", fault="alarm"}
+        values: 6x29
+      - series: quorate_observed_faults{job="quorate", instance="a", fault="sync_stopped"}
+        values: 7x29
+      - series: quorate_observed_faults{job="quorate", instance="a", fault="unobserved"}
+        values: 8x29
     alert_rule_test:
       - eval_time: 3m
         alertname: ClustersLostMajority
         exp_alerts:
           - exp_labels: { severity: page, job: quorate }
             exp_annotations:
-              summary: "clusters in which only a minority answers: 1; find them with quorate token list --state silent, and start their members"
+              summary: "clusters that have lost their majority: 1; see the reasons in quorate token list --state silent"
       - eval_time: 7m
         alertname: ClustersLostMajority
       - eval_time: 9m
@@ -306,7 +314,39 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: quorate }
             exp_annotations:
-              summary: "clusters with a member that is down: 4; find them with quorate token list --state degraded, and start or replace it"
+              summary: "clusters with a member that is not known to serve: 4; see the reasons in quorate token list --state degraded"
+      - eval_time: 1m
+        alertname: ClustersUnconfirmed
+      - eval_time: 3m
+        alertname: ClustersUnconfirmed
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate }
+            exp_annotations:
+              summary: "clusters in whose place another one answers: 5; confirm a restore at /admin, or delete the token"
+      - eval_time: 1m
+        alertname: ClustersWithAlarm
+      - eval_time: 3m
+        alertname: ClustersWithAlarm
+        exp_alerts:
+          - exp_labels: { severity: page, job: quorate }
+            exp_annotations:
+              summary: "clusters that reject writes because of an alarm: 6; see the reasons in quorate token list --state degraded"
+      - eval_time: 14m
+        alertname: ClustersNotSynced
+      - eval_time: 16m
+        alertname: ClustersNotSynced
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate }
+            exp_annotations:
+              summary: "clusters whose sync has stopped: 7; find them with quorate token list --state unobserved, and check the timer and the certificate of quorate token sync"
+      - eval_time: 14m
+        alertname: ClustersUnobserved
+      - eval_time: 16m
+        alertname: ClustersUnobserved
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate }
+            exp_annotations:
+              summary: "clusters that the service no longer sees: 8; find them with quorate token list --state unobserved, and see why with quorate token show"
 
   - name: one job scrapes two clusters, and a member of one is down
     interval: 1m

@@ -4,8 +4,9 @@ import { lookAtCluster } from "#discovery/follow/look-at-cluster.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { type RRset, toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
 import { editSettings } from "#discovery/rules/edit-token.ts";
-import { getObservedCondition, getObservedState } from "#discovery/rules/follow/condition.ts";
+import { getObservedCondition } from "#discovery/rules/follow/condition.ts";
 import { findFollowWarnings } from "#discovery/rules/follow/follow-warnings.ts";
+import { judgeObservation } from "#discovery/rules/follow/judge-observation.ts";
 import { type Followed, listKnownMembers } from "#discovery/rules/follow/known-members.ts";
 import { type LookMemory, observe } from "#discovery/rules/follow/observe.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
@@ -159,7 +160,7 @@ export class WatchedToken {
   }
 
   get state(): string {
-    return getObservedState(this.cluster, this.now);
+    return judgeObservation(this.cluster, this.now).state;
   }
 
   get conditions(): Record<string, string> {

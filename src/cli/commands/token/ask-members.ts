@@ -17,6 +17,7 @@ import { matchesSchema } from "#lib/schema.ts";
 const ANSWER_BYTES_MAX = 16 * 1024;
 /** The first round asks the given URLs, and each further one the members that have been named since. */
 const ROUNDS_MAX = 3;
+const TLS_FAILURE = /\b(?:tls|x509): /;
 
 type Named = Pick<SyncMember, "peer_urls" | "client_urls"> & { readonly id?: string | undefined };
 
@@ -36,7 +37,7 @@ export interface Asked {
   readonly failures: readonly string[];
 }
 
-/** @throws RefusedError join_denied if nobody answers, and somebody has rejected the credentials. */
+/** @throws RefusedError join_denied if nobody answers, and somebody has rejected the credentials or failed TLS. */
 export async function askMembers(first: readonly string[], asking: Asking): Promise<Asked> {
   const isOwn = ({ cluster_id }: SyncView): boolean => cluster_id === (asking.clusterId ?? cluster_id);
   const views: SyncView[] = [];
@@ -65,6 +66,16 @@ export async function askMembers(first: readonly string[], asking: Asking): Prom
     throw new RefusedError("join_denied", `the members reject these credentials: ${failures.join("; ")}`, {
       advice: "set --user or --cert to any user of the cluster, who needs no role",
     });
+  // A member that fails the handshake is running, so the service must not take that for a silence.
+  if (views.length === 0 && errors.values().some((it) => TLS_FAILURE.test(getErrorMessage(it))))
+    throw new RefusedError(
+      "join_denied",
+      `the TLS handshake with the members fails: ${failures.join("; ")}`,
+      {
+        advice:
+          "check that --cert has not expired, and that --cacert and the members' certificates are right",
+      },
+    );
   return { views: merge([...views.filter(isOwn), ...views.filter((it) => !isOwn(it))]), failures };
 }
 

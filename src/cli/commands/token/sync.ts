@@ -26,7 +26,7 @@ const FLAGS = {
       duration("keep running, and pause this long between two syncs; 0s syncs once", "0s", 0, 3_600_000),
     ),
     "switch-cluster": withoutVariable(
-      boolean("point the token at the cluster in --endpoints, although it has another ID"),
+      boolean("point the token at the cluster in --endpoints, although it seems to be another one"),
     ),
   },
   Cluster: {
@@ -118,7 +118,8 @@ async function syncOnce(syncing: Syncing): Promise<{ summary: string; notes: rea
   let result: SyncResult = { ...(await send({ views: [] })), memory: undefined };
   let asked: Asked = { views: [], failures: [] };
   const deadline = performance.now() + WAIT_MS_MAX;
-  while (result.outcome !== "overruled") {
+  // Only the request that names the new cluster can show whether a switch is overruled.
+  for (let isFirst = true; result.outcome !== "overruled" || (isFirst && switches); isFirst = false) {
     const { status: before, memory } = result;
     asked = await askMembers([...endpoints, ...(switches ? [] : (before.client_endpoints ?? []))], {
       ...syncing,

@@ -57,9 +57,9 @@ export function formatTokenDetails(token: TokenDetails): string {
     ["Domain:", token.domain],
     ["State:", token.state === "complete" ? token.summary : `${token.state}: ${token.summary}`],
     ["Health:", formatHealth(token, Date.now())],
-    ...(token.problems ?? []).map((problem) => ["Problem:", problem]),
     ["Last contact:", token.observed && formatLastContact(token, Date.now())],
-    ["Problem:", token.observed && token.problem && formatProblem({ ...token, problem: token.problem })],
+    ["Problem:", token.running && token.problem && formatProblem({ ...token, problem: token.problem })],
+    ...(token.problems ?? []).slice(1).map((problem) => ["Problem:", problem]),
     ["Unobserved:", token.observed?.problem],
     ["Backup:", token.last_backup_at],
     ["Created:", token.created_at],
@@ -69,15 +69,18 @@ export function formatTokenDetails(token: TokenDetails): string {
   ].filter(([, value]) => value !== undefined);
   const seen = token.observed?.seen_at === undefined ? [] : token.observed.members;
   const present = [
-    ["MEMBER", "ID", "ROLE", "CONDITION", "VERSION", "PEER URLS", "CLIENT URLS"],
-    ...seen.map(({ name, id, role, condition, version, peer_urls, client_urls }) => [
-      name,
-      id,
-      role,
-      condition,
-      version,
-      peer_urls.join(","),
-      client_urls.join(","),
+    ["MEMBER", "ID", "ROLE", "CONDITION", "VERSION", "DB SIZE", "PEER URLS", "CLIENT URLS"],
+    ...seen.map((member) => [
+      member.name,
+      member.id,
+      member.leader ? "leader" : member.role,
+      [member.condition, ...(member.checked === false ? ["unchecked"] : []), ...(member.alarms ?? [])].join(
+        ",",
+      ),
+      member.version,
+      member.db_bytes === undefined ? "" : formatHumanBytes(member.db_bytes),
+      member.peer_urls.join(","),
+      member.client_urls.join(","),
     ]),
   ];
   const members = [

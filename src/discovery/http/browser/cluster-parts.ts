@@ -14,6 +14,7 @@ import { describeNeed, isExpiryProvisional } from "#discovery/rules/lifetime.ts"
 import { listOpenRefusals } from "#discovery/rules/registration/refused-registrations.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { ONE_MACHINE_ONLY } from "#discovery/rules/warnings.ts";
+import type { Finding } from "#discovery-api/health/finding.ts";
 import type { RunningCluster } from "#discovery-api/messages/admin-api.ts";
 import type { StatusObserved } from "#discovery-api/messages/token-status.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
@@ -33,6 +34,7 @@ export interface ClusterPageData<C extends TokenCluster = TokenCluster> extends 
   readonly cluster: C;
   readonly observed: StatusObserved | undefined;
   readonly running: RunningCluster | undefined;
+  readonly problems: readonly Finding[];
   /** Undefined if the service does not serve DNS. */
   readonly clientName: ClientName | undefined;
   /** The relative path to the service's root. */

@@ -1,7 +1,6 @@
 /** The parts of a token's page that offer commands: start the members, use the cluster, and query DNS. */
 
 import { html } from "hono/html";
-import { listMembersIn } from "#discovery/rules/admin/fleet.ts";
 import { isComplete, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { listClientTargets } from "#discovery/rules/dns/client-targets.ts";
 import { toPublishedCluster } from "#discovery/rules/dns/dns-records.ts";
@@ -12,6 +11,7 @@ import {
   listClientEntries,
   toClientEntry,
 } from "#discovery/rules/follow/client-entries.ts";
+import { listMembers } from "#discovery/rules/follow/condition.ts";
 import type { Followed } from "#discovery/rules/follow/known-members.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 import { isLocalHost } from "#lib/local-host.ts";
@@ -115,10 +115,12 @@ export function renderUseSection(cluster: Followed, context: CommandContext): Ma
   // These commands write a key, so they must not lead to another cluster.
   if (urls.length === 0 || cluster.observation?.state === "superseded") return undefined;
   // A health check that left out the missing voters would pass although the cluster is degraded.
-  const missing = [...listMembersIn(cluster, "unstarted"), ...listMembersIn(cluster, "down")]
-    .filter(({ isVoter }) => isVoter)
+  const missing = listMembers(cluster)
+    .filter(({ isVoter, condition }) => isVoter && ["unstarted", "down", "failing"].includes(condition))
     .map((member) => toClientEntry(cluster, member));
-  const checked = [...new Set([...urls, ...listSeenClientUrls(cluster, missing)])];
+  const checked = [
+    ...new Set([...urls, ...missing.flatMap((entry) => listSeenClientUrls(cluster, [entry]))]),
+  ];
   const caveat = isSeen
     ? ""
     : " The service only knows their peer URLs, so change these endpoints if yours differ.";
@@ -160,9 +162,9 @@ function guessClientUrls(cluster: Followed, context: CommandContext): readonly s
   // The certificates of a cluster that booted from DNS usually have its members' names, and not their addresses.
   const usesNames = cluster.kind === "dns" && getClientScheme(cluster) === "https";
   const hosts = usesNames ? listPublishedHosts(cluster, context.domain) : undefined;
-  const strangers = new Set(listMembersIn(cluster, "stranger").map(({ name }): string | undefined => name));
+  const strangers = listMembers(cluster).filter(({ condition }) => condition === "stranger");
   return listKnownMembers(cluster, context.defaultClientPort)
-    .filter(({ name }) => !strangers.has(name))
+    .filter(({ name }) => !strangers.some((it) => it.name === name))
     .map((member) => formatPlannedClientUrl({ ...member, host: hosts?.get(member.name) ?? member.host }));
 }
 

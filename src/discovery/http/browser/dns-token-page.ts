@@ -19,6 +19,7 @@ import {
   withLabel,
 } from "./cluster-parts.ts";
 import { DNS_IS_OFF, renderProxySection, renderStartSection, renderUseSection } from "./command-sections.ts";
+import { renderProblemsBanner } from "./health-view.ts";
 import { renderAddForm, renderMemberForms } from "./member-forms.ts";
 import { describeObserved, renderObservedLine, renderUnobservedBanner } from "./observed-view.ts";
 import { listDnsMethods, listNodeDnsFlags } from "./start-commands.ts";
@@ -31,7 +32,7 @@ const GUIDES: readonly Guide[] = [
 
 export function renderDnsTokenPage(view: ClusterPageData<DnsCluster>): PageContent {
   const { cluster, domain, root, running, observed, now } = view;
-  const seen = running && describeObserved(running, now);
+  const seen = running && describeObserved(running, view.problems, now);
   const listed = `${plural(cluster.members.length, "member")} listed in DNS`;
   const [tone, title, detail] = seen ?? ["neutral", listed, "The cluster has not been seen yet."];
   // Every member needs its buttons, and each has only a host label and one URL, so all are shown.
@@ -50,7 +51,7 @@ export function renderDnsTokenPage(view: ClusterPageData<DnsCluster>): PageConte
   const aboutUrl = html`<p>You edit the token at this URL. Do not give it to the members.</p>${copyable(view.discoveryUrl, "Copy the token\u2019s URL")}`;
   const main = html`${verdict(tone, title, withLabel(cluster, detail))}
 ${section("address", "Domain", address)}
-<div id="notices">${renderWarnings(view)}${renderUnobservedBanner(observed)}</div>
+<div id="notices">${renderProblemsBanner(view.problems, tone, root)}${renderWarnings(view)}${renderUnobservedBanner(observed)}</div>
 <section id="members" aria-labelledby="members-heading"><div class="heading"><h2 id="members-heading">Members</h2>${renderAddForm(view)}</div>
 ${renderCurrentMembers(members, renderEnd, members)}</section>
 ${section("start", "Start the members", renderStartSection(cluster, listDnsMethods(cluster, view), root))}

@@ -3,16 +3,16 @@
 import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { getStoredReport } from "#discovery/rules/signed/stored-messages.ts";
-import type { HealthCode } from "#discovery-api/health/finding.ts";
+import type { Finding, HealthCode } from "#discovery-api/health/finding.ts";
 import type { Health } from "#discovery-api/signed/messages.ts";
 import {
   findExpiry,
   getMemberCondition,
-  listErrors,
   type MemberCondition,
   type ReportedVerdict,
 } from "#discovery-api/signed/reported-health.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import { badge, banner, formatMessageHtml, type Markup, type Tone } from "#net/web/components.ts";
 import { renderDate, renderTimeAgo } from "./time-text.ts";
@@ -48,8 +48,11 @@ const HARMFUL: readonly HealthCode[] = ["alarm_nospace", "alarm_corrupt", "lost_
 export function getHealthBadgeText(verdict: ReportedVerdict): [Tone, string] {
   const { state, findings } = verdict;
   const [tone, label] = isDoubtful(verdict) ? OVERDUE : STATES[state];
-  const isHarmful = state === "degraded" && findings.some(({ code }) => HARMFUL.includes(code));
-  return [isHarmful ? "bad" : tone, label];
+  return [state === "degraded" && isHarmful(findings) ? "bad" : tone, label];
+}
+
+export function isHarmful(findings: readonly Finding[]): boolean {
+  return findings.some(({ code }) => HARMFUL.includes(code));
 }
 
 /** Whether the verdict says that the cluster serves, although the report that would confirm it is missing. */
@@ -109,20 +112,20 @@ function describeBackups(
 }
 
 /** Renders the cluster's problems. Silence is left out, because the page's heading already shows it. */
-export function renderProblemsBanner(verdict: ReportedVerdict, root: string): Markup | "" {
-  const problems = listErrors(verdict).filter(({ code }) => code !== "cluster_silent");
+export function renderProblemsBanner(all: readonly Finding[], tone: Tone, root: string): Markup | "" {
+  const problems = all.filter(({ code }) => code !== "cluster_silent");
   if (problems.length === 0) return "";
   const items = problems
     .slice(0, PROBLEMS_MAX)
     .map(
       ({ problem, advice }) =>
-        html`<li>${truncate(problem.replace(/^the /, "The "), TEXT_LENGTH_MAX)}<br><span class="hint">Fix: ${formatMessageHtml(truncate(advice, TEXT_LENGTH_MAX))}</span></li>`,
+        html`<li>${toPrintable(truncate(problem.replace(/^the /, "The "), TEXT_LENGTH_MAX))}<br><span class="hint">Fix: ${formatMessageHtml(truncate(advice, TEXT_LENGTH_MAX))}</span></li>`,
     );
   const more =
     problems.length > items.length ? html`<li>And ${problems.length - items.length} more</li>` : "";
   return banner(
-    getHealthBadgeText(verdict)[0],
-    verdict.state === "silent" ? "Problems at the last report" : "This cluster needs attention",
+    tone,
+    all[0]?.code === "cluster_silent" ? "Problems at the last report" : "This cluster needs attention",
     html`<ul>${items}${more}</ul><a href="${root}docs/cluster/monitor#findings">What these findings mean</a>`,
   );
 }

@@ -2,6 +2,7 @@
 
 import { html } from "hono/html";
 import { describeAnswers } from "#discovery/rules/admin/fleet.ts";
+import type { Finding } from "#discovery-api/health/finding.ts";
 import type { RunningCluster } from "#discovery-api/messages/admin-api.ts";
 import { adviseOnWrongFounder } from "#discovery-api/messages/boot-advice.ts";
 import type {
@@ -10,9 +11,11 @@ import type {
   StatusObserved,
   StatusObservedMember,
 } from "#discovery-api/messages/token-status.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import { badge, banner, formatMessageHtml, type Markup, type Tone } from "#net/web/components.ts";
+import { isHarmful } from "./health-view.ts";
 import { renderTimeAgo } from "./time-text.ts";
 
 /** Members choose their names, versions and URLs, so longer ones are truncated. */
@@ -27,7 +30,7 @@ const BADGES: Readonly<Record<ObservedCondition, Parameters<typeof badge>>> = {
   absent: ["warning", "Not a member"],
   unknown: ["neutral", "Unknown"],
 };
-export const OBSERVED_STATES: Readonly<Record<ObservedState, [Tone, string]>> = {
+const OBSERVED_STATES: Readonly<Record<ObservedState, [Tone, string]>> = {
   healthy: ["good", "Healthy"],
   degraded: ["warning", "Degraded"],
   silent: ["bad", "Silent"],
@@ -35,14 +38,21 @@ export const OBSERVED_STATES: Readonly<Record<ObservedState, [Tone, string]>> = 
   unobserved: ["neutral", "Unobserved"],
 };
 
+export function getObservedBadgeText(state: ObservedState, problems: readonly Finding[]): [Tone, string] {
+  const [tone, label] = OBSERVED_STATES[state];
+  if (state === "unobserved" && problems.length > 0) return ["warning", label];
+  return [isHarmful(problems) ? "bad" : tone, label];
+}
+
 /** Returns a page's heading, or undefined if nothing is known about the cluster. */
 export function describeObserved(
   running: RunningCluster,
+  problems: readonly Finding[],
   now: number,
 ): [tone: Tone, title: string, detail: Markup] | undefined {
   const { state, answering, seen_at } = running;
   if (state === "unobserved" && seen_at === undefined) return undefined;
-  const [tone, label] = OBSERVED_STATES[state];
+  const [tone, label] = getObservedBadgeText(state, problems);
   const title =
     state === "silent" && answering !== 0
       ? "The cluster has lost its majority"
@@ -95,20 +105,30 @@ export function renderMissingFounder({ id = "", name, peer_urls, condition }: St
 }
 
 export function renderObservedRow(member: StatusObservedMember): Markup {
-  const { name, peer_urls, condition } = member;
-  return html`<li><b>${shorten(name) || "New member"}</b><span class="url">${shorten(peer_urls.join(" "))}</span><small class="hint">${listFacts(member)}</small>${badge(...BADGES[condition])}</li>`;
+  const { name, peer_urls } = member;
+  return html`<li><b>${shorten(name) || "New member"}</b><span class="url">${shorten(peer_urls.join(" "))}</span><small class="hint">${listFacts(member)}</small>${renderCondition(member)}</li>`;
 }
 
 /** For a row whose last column has buttons. */
 export function renderObservedLine(member: StatusObservedMember): Markup {
-  return html`<small class="hint">${badge(...BADGES[member.condition])} ${listFacts(member)}</small>`;
+  return html`<small class="hint">${renderCondition(member)} ${listFacts(member)}</small>`;
 }
 
-function listFacts({ role, version, client_urls }: StatusObservedMember): string {
+function renderCondition({ condition, leader, alarms }: StatusObservedMember): Markup {
+  if (condition !== "answers") return badge(...BADGES[condition]);
+  if (alarms !== undefined) return badge("bad", shorten(alarms.join(", ")));
+  return leader ? badge("leader", "Leader") : badge(...BADGES[condition]);
+}
+
+function listFacts(member: StatusObservedMember): string {
+  const { role, version, client_urls, db_bytes, checked, leader, alarms } = member;
   const facts = [
+    leader && alarms !== undefined && "Leader",
     role === "learner" && "Learner",
     version && `etcd ${shorten(version)}`,
-    client_urls.length > 0 && `clients at ${shorten(client_urls.join(" "))}`,
+    db_bytes !== undefined && `${formatHumanBytes(db_bytes)} database`,
+    client_urls.length > 0 &&
+      `clients at ${shorten(client_urls.join(" "))}${checked === false ? " (unchecked)" : ""}`,
   ];
   return facts.filter(Boolean).join(" · ");
 }

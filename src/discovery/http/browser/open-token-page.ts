@@ -40,6 +40,7 @@ import {
   withLabel,
 } from "./cluster-parts.ts";
 import { renderProxySection, renderStartSection, renderUseSection } from "./command-sections.ts";
+import { renderProblemsBanner } from "./health-view.ts";
 import {
   describeObserved,
   listMissingFounders,
@@ -62,13 +63,15 @@ const COMPLETE_GUIDES: readonly Guide[] = [
 
 export function renderOpenTokenPage(view: ClusterPageData<OpenCluster>): PageContent {
   const { cluster, running, observed, discoveryUrl, root, now } = view;
-  const seen = running && describeObserved(running, now);
+  const seen = running && describeObserved(running, view.problems, now);
   const isDone = isComplete(cluster);
   const missing = listMissingFounders(observed, listRegisteredVoters(cluster));
-  const [tone, title, detail] =
-    seen?.[0] === "good" && missing.length > 0
-      ? (["warning", "A founder has never answered", seen[2]] as const)
-      : (seen ?? describeProgress(cluster));
+  const [tone, title, detail] = seen ?? describeProgress(cluster);
+  // A missing founder has a banner of its own.
+  const problems = view.problems.filter(
+    ({ machines }) =>
+      !machines.every((name) => missing.some((it) => it.name === name)) || machines.length === 0,
+  );
   const founderUrls = new Set(listRegisteredVoters(cluster).flatMap(({ peerUrls }) => peerUrls));
   const hasChanged = observed?.members.some(
     ({ peer_urls }) => !peer_urls.every((url) => founderUrls.has(url)),
@@ -76,7 +79,7 @@ export function renderOpenTokenPage(view: ClusterPageData<OpenCluster>): PageCon
   const quotedDoctor = `${formatQuorateCommand(view)} doctor ${quoteForShell(discoveryUrl)}`;
   const main = html`${verdict(tone, title, withLabel(cluster, detail))}
 <progress class="${tone}" max="${running?.size ?? cluster.size}" value="${seen ? (running?.answering ?? 0) : listRegisteredVoters(cluster).length}" aria-label="${title}"></progress>
-<div id="notices">${renderRefusals(view, isDone)}${missing.map(renderMissingFounder)}${renderWarnings(view)}${renderUnobservedBanner(observed)}</div>
+<div id="notices">${renderProblemsBanner(problems, tone, root)}${renderRefusals(view, isDone)}${missing.map(renderMissingFounder)}${renderWarnings(view)}${renderUnobservedBanner(observed)}</div>
 ${section("address", "Discovery URL", renderDiscoveryUrl(view))}
 ${section("members", "Members", seen && observed ? renderObservedMembers(observed) : renderMembers(cluster, now))}
 ${section("proxies", "Proxies", renderProxies(view))}

@@ -1,7 +1,7 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
 
 import { html, raw } from "hono/html";
-import { describeRunningCluster } from "#discovery/rules/admin/fleet.ts";
+import { assessCluster, describeRunningCluster } from "#discovery/rules/admin/fleet.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { isFollowable } from "#discovery/rules/follow/known-members.ts";
 import { isSignedToken } from "#discovery/rules/signed/signed-only.ts";
@@ -165,9 +165,11 @@ export class BrowserPages {
     const { options, discovery, dns, follower, urls } = this.#services;
     const base = urls.getBaseUrl(c);
     if (isFollowable(cluster)) follower?.noteRead(cluster.token);
+    const assessment = assessCluster(cluster, discovery.systemNow(), follower);
     const view: Omit<ClusterPageData, "cluster"> = {
-      observed: isFollowable(cluster) ? buildObservedStatus(this.#services, cluster) : undefined,
-      running: describeRunningCluster(cluster, discovery.systemNow(), follower),
+      observed: buildObservedStatus(this.#services, cluster, assessment),
+      running: describeRunningCluster(cluster, assessment, discovery.systemNow()),
+      problems: assessment?.problems ?? [],
       base,
       root: getRelativeRoot(c.req.url),
       discoveryUrl: getDiscoveryUrl(cluster, base),

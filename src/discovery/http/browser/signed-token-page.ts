@@ -86,7 +86,7 @@ function renderRunningPage(view: View, health: ReportedVerdict): PageContent {
   const needsMachines = countVacancies(cluster) > 0;
   const main = html`${verdict(tone, title, withLabel(cluster, detail))}
 <progress class="${tone}" max="${size}" value="${voters}" aria-label="Voting members"></progress>
-<div id="notices">${renderProblemsBanner(health, view.root)}${renderRefusals(view, true)}${renderWarnings(view)}</div>
+<div id="notices">${renderProblemsBanner(view.problems, tone, view.root)}${renderRefusals(view, true)}${renderWarnings(view)}</div>
 ${section(
   "members",
   "Members",

@@ -6,6 +6,7 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { Logger } from "pino";
+import { assessCluster, type Watcher } from "#discovery/rules/admin/fleet.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import type { Discovery } from "#discovery/service/service.ts";
@@ -62,8 +63,12 @@ function compareUrgency(a: FoundCluster, b: FoundCluster): number {
 }
 
 /** Returns undefined if the token needs no attention. */
-export function rankAttention(cluster: TokenCluster, now: number): number | undefined {
-  return RANKS[findTokenProblem(cluster, now)?.kind ?? "unused"];
+export function rankAttention(
+  cluster: TokenCluster,
+  now: number,
+  watcher: Watcher | undefined,
+): number | undefined {
+  return RANKS[findTokenProblem(cluster, assessCluster(cluster, now, watcher), now)?.kind ?? "unused"];
 }
 
 export class AttentionScan {
@@ -148,7 +153,7 @@ export class AttentionScan {
     do {
       const step = await this.#discovery.tokens.list({ skipsOrdinary: true, limit: stepTokens, cursor });
       for (const cluster of step.clusters) {
-        const rank = rankAttention(cluster, readAt);
+        const rank = rankAttention(cluster, readAt, this.#discovery.observed.watcher);
         if (rank !== undefined && !observed.has(cluster.token))
           add(cluster.token, rank, cluster.createdAt, cluster.createdBy);
       }

@@ -7,7 +7,8 @@ import { html } from "hono/html";
 import { HTTPException } from "hono/http-exception";
 import type { StoreStats } from "#discovery/registry/store.ts";
 import { EXTENSION, TIME } from "#discovery/rules/admin/admin-parameters.ts";
-import { getExpiry, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { assessCluster } from "#discovery/rules/admin/fleet.ts";
+import { getExpiry, getObservation, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { isHashedLabel } from "#discovery/rules/dns/domain-name.ts";
 import { isGuessable } from "#discovery/rules/guessable-key.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
@@ -28,6 +29,7 @@ import {
 import { toV2Rejection } from "../error-response.ts";
 import { defineFromFlags, getAllParameters, getQueryParameters, parseParameters } from "../parameters.ts";
 import { decodePath, isTokenPath, KEYS_ROOT, parseUrlPath } from "../paths.ts";
+import { summarizeMembers } from "../status.ts";
 import { type AttentionResult, AttentionScan, SCAN_LIMITS } from "./attention-scan.ts";
 import { getRootPath, serveConsolePage } from "./layout.ts";
 import {
@@ -44,8 +46,10 @@ import { FILTERS, type ListQuery, searchStore, selectAttention } from "./select-
 import { addSignIn, renderDisabledPage } from "./sign-in.ts";
 import { TokenLinks } from "./token-links.ts";
 import {
+  renderConfirmPage,
   renderDeletePage,
   renderExtendPage,
+  renderOffer,
   renderTokenNotFoundPage,
   renderTokenPage,
 } from "./token-page.ts";
@@ -67,6 +71,8 @@ export function createConsole(services: HttpServices): App {
   // takes its place.
   const getLinks = (c: HttpContext): TokenLinks =>
     new TokenLinks(keys.listKeyDigests(c.get("caller").keyName ?? "")[0] ?? randomBytes(32));
+  const summarize = (cluster: TokenCluster, now = discovery.systemNow()): string =>
+    summarizeMembers(cluster, assessCluster(cluster, now, services.follower), now);
   /** Wraps a handler that needs the token named in the URL. */
   const withToken =
     (respond: (c: HttpContext, cluster: TokenCluster, id: string) => Promise<Response>): HttpHandler =>
@@ -110,7 +116,9 @@ export function createConsole(services: HttpServices): App {
   app.get(
     "/admin/token",
     withToken((c, cluster, id) => {
-      const notice = getQueryParameters(c).has("extended") ? banner("good", "Token extended", html``) : "";
+      const query = getQueryParameters(c);
+      const extended = query.has("extended") ? banner("good", "Token extended", html``) : "";
+      const notice = html`${extended}${renderOffer(cluster, id, getRootPath(c), query.get("confirmed"))}`;
       return serveConsolePage(c, renderTokenPage(services, cluster, id, getRootPath(c), notice));
     }),
   );
@@ -124,16 +132,34 @@ export function createConsole(services: HttpServices): App {
       const now = discovery.systemNow();
       if (c.req.method !== "POST") {
         const until = getExpiry(extendCluster(cluster, by, now, from));
-        return serveConsolePage(c, renderExtendPage(cluster, id, now, getRootPath(c), given, until));
+        return serveConsolePage(
+          c,
+          renderExtendPage(cluster, id, summarize(cluster), getRootPath(c), given, until),
+        );
       }
       await discovery.extend(cluster.token, by, c.get("caller"), from);
       return seeOther(`${getRootPath(c)}admin/token?id=${id}&extended`);
     }),
   );
+  app.on(
+    ["GET", "POST"],
+    "/admin/confirm",
+    withToken(async (c, cluster, id) => {
+      const clusterId = getAllParameters(c).get("cluster") ?? "";
+      const back = `${getRootPath(c)}admin/token?id=${id}`;
+      if (c.req.method !== "POST")
+        return clusterId === getObservation(cluster)?.offeredId
+          ? serveConsolePage(c, renderConfirmPage(cluster, id, summarize(cluster), getRootPath(c), clusterId))
+          : seeOther(back);
+      await discovery.edits.confirmCluster(cluster.token, clusterId, c.get("caller"));
+      await services.follower?.lookNow(cluster.token);
+      return seeOther(`${back}&confirmed=${encodeURIComponent(clusterId)}`);
+    }),
+  );
   app.get(
     "/admin/delete",
     withToken((c, cluster, id) =>
-      serveConsolePage(c, renderDeletePage(cluster, id, discovery.systemNow(), getRootPath(c))),
+      serveConsolePage(c, renderDeletePage(cluster, id, summarize(cluster), getRootPath(c))),
     ),
   );
   app.post("/admin/delete", (c) => handleDeletion(services, c, getLinks(c)));

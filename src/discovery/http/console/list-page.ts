@@ -1,9 +1,10 @@
 /** The list of tokens, with its search and filters. */
 
 import { html } from "hono/html";
-import { describeRunningCluster, getRunningState, type Watcher } from "#discovery/rules/admin/fleet.ts";
+import { assessCluster, describeRunningCluster, type Watcher } from "#discovery/rules/admin/fleet.ts";
 import { listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { getWantedSize, listCurrentVoters } from "#discovery/rules/current-members.ts";
+import type { Assessment } from "#discovery/rules/follow/judge-observation.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { assessTokenHealth, getPhase, type Phase } from "#discovery/rules/phase.ts";
 import { describeRoles } from "#discovery-api/messages/describe-roles.ts";
@@ -13,7 +14,7 @@ import { badge, banner, type Markup, type Tone } from "#net/web/components.ts";
 import type { PageContent } from "#net/web/page.ts";
 import { formatCount } from "../browser/activity-view.ts";
 import { getHealthBadgeText } from "../browser/health-view.ts";
-import { formatVersions, OBSERVED_STATES, renderLastContact } from "../browser/observed-view.ts";
+import { formatVersions, getObservedBadgeText, renderLastContact } from "../browser/observed-view.ts";
 import { renderTimeAgo } from "../browser/time-text.ts";
 import { countRegistered } from "../status.ts";
 import { findTokenProblem } from "../token-summary.ts";
@@ -99,7 +100,9 @@ ${clusters.length === 0 ? html`<p class="empty">${next === undefined ? nothing :
 /** Renders the overview's short lists: the tokens that need attention, and then the newest of the others. */
 export function renderTokensSection(attention: ListView, all: ListView): Markup {
   const { root, now } = all;
-  const others = all.clusters.filter((it) => rankAttention(it, now) === undefined).slice(0, OTHER_TOKENS_MAX);
+  const others = all.clusters
+    .filter((it) => rankAttention(it, now, all.watcher) === undefined)
+    .slice(0, OTHER_TOKENS_MAX);
   const subheading = attention.clusters.length === 0 ? "" : html`<h3>Other tokens</h3>`;
   const table = others.length === 0 ? "" : html`${subheading}${renderTable({ ...all, clusters: others })}`;
   const end =
@@ -148,21 +151,25 @@ export function renderScanNotice(
   return notes.length === 0 ? "" : html`<p class="hint">${notes}</p>`;
 }
 
-export function renderStatusBadge(cluster: TokenCluster, now: number): Markup {
-  const kind = findTokenProblem(cluster, now)?.kind;
+export function renderStatusBadge(
+  cluster: TokenCluster,
+  assessment: Assessment | undefined,
+  now: number,
+): Markup {
+  const kind = findTokenProblem(cluster, assessment, now)?.kind;
   const health = assessTokenHealth(cluster, now);
   if (health !== undefined && (health.state !== "healthy" || kind === undefined))
     return badge(...getHealthBadgeText(health));
-  const state = health === undefined ? getRunningState(cluster, now) : undefined;
-  if (state !== undefined && (state !== "unobserved" || kind === undefined)) {
-    const [tone, label] = OBSERVED_STATES[state];
+  const { state, problems = [], seenAt } = assessment ?? {};
+  if (health === undefined && state !== undefined && (seenAt !== undefined || kind !== "fault")) {
+    const [tone, label] = getObservedBadgeText(state, problems);
     return badge(state === "silent" && kind === undefined ? "neutral" : tone, label);
   }
   if (kind === "fault") return badge("bad", "Problem");
   const badges: Record<Phase, [Tone, string]> = {
     waiting: kind === "incomplete" ? ["warning", "Incomplete"] : ["pending", "Waiting"],
-    complete: OBSERVED_STATES.unobserved,
-    listed: OBSERVED_STATES.unobserved,
+    complete: getObservedBadgeText("unobserved", []),
+    listed: getObservedBadgeText("unobserved", []),
     founding: ["pending", "Waiting for founders"],
     abandoned: ["warning", "Never formed"],
     // An unhealthy cluster got its badge above. In these phases, we only get here if it is healthy but lacks a member.
@@ -181,11 +188,12 @@ function renderRow(cluster: TokenCluster, { root, now, links, watcher }: ListVie
   const hash = hashToken(cluster.token);
   const name = findClusterName(cluster);
   const proxies = listProxies(cluster).length;
-  const running = describeRunningCluster(cluster, now, watcher);
+  const assessment = assessCluster(cluster, now, watcher);
+  const running = describeRunningCluster(cluster, assessment, now);
   const members =
     running !== undefined && cluster.kind !== "signed"
       ? describeRoles(running.size, proxies)
       : `${countRegistered(cluster)} of ${getWantedSize(cluster)}`;
-  const reason = truncate(findTokenProblem(cluster, now)?.text ?? "", REASON_LENGTH_MAX);
-  return html`<tr><td><a href="${root}admin/token?id=${links.createId(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${renderStatusBadge(cluster, now)}<small>${toPrintable(reason)}</small></td><td>${members}<small>${running && formatVersions(running)}</small></td><td>${running && renderLastContact(running, now)}</td><td>${renderTimeAgo(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
+  const reason = truncate(findTokenProblem(cluster, assessment, now)?.text ?? "", REASON_LENGTH_MAX);
+  return html`<tr><td><a href="${root}admin/token?id=${links.createId(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${renderStatusBadge(cluster, assessment, now)}<small>${toPrintable(reason)}</small></td><td>${members}<small>${running && formatVersions(running)}</small></td><td>${running && renderLastContact(running, now)}</td><td>${renderTimeAgo(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
 }

@@ -38,14 +38,20 @@ const SEARCH_MS_MAX = 10_000;
  * @throws EnvironmentError, or RefusedError bad_cursor.
  */
 export async function searchStore(
-  discovery: Pick<Discovery, "tokens" | "systemNow">,
+  discovery: Pick<Discovery, "tokens" | "observed" | "systemNow">,
   { filter, search, after }: ListQuery,
   size: number,
 ): Promise<TokenSelection> {
   const state = STATES.find((each) => each === filter);
-  const query = { state, words: parseSearch(search), isNewestFirst: true };
+  const query = {
+    state,
+    watcher: discovery.observed.watcher,
+    words: parseSearch(search),
+    isNewestFirst: true,
+  };
   const isWanted = (cluster: TokenCluster): boolean =>
-    filter !== "attention" || rankAttention(cluster, discovery.systemNow()) !== undefined;
+    filter !== "attention" ||
+    rankAttention(cluster, discovery.systemNow(), discovery.observed.watcher) !== undefined;
   const deadline = performance.now() + SEARCH_MS_MAX;
   const clusters: TokenCluster[] = [];
   let next = after || undefined;
@@ -68,7 +74,7 @@ export async function searchStore(
  * @param after A position in the scan's list.
  */
 export async function selectAttention(
-  discovery: Pick<Discovery, "tokens" | "systemNow">,
+  discovery: Pick<Discovery, "tokens" | "observed" | "systemNow">,
   { tokens }: AttentionResult,
   after: string,
   size: number,
@@ -78,7 +84,10 @@ export async function selectAttention(
   const clusters: TokenCluster[] = [];
   for (const token of tokens.slice(start, end)) {
     const found = await discovery.tokens.find(token);
-    if (found.type === "live" && rankAttention(found.cluster, discovery.systemNow()) !== undefined)
+    if (
+      found.type === "live" &&
+      rankAttention(found.cluster, discovery.systemNow(), discovery.observed.watcher) !== undefined
+    )
       clusters.push(found.cluster);
     await setImmediate();
   }

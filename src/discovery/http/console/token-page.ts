@@ -1,9 +1,10 @@
 /** One token in the console, and the pages that confirm its extension and deletion. */
 
 import { html } from "hono/html";
-import { describeAnswers, describeRunningCluster } from "#discovery/rules/admin/fleet.ts";
+import { assessCluster, describeAnswers, describeRunningCluster } from "#discovery/rules/admin/fleet.ts";
 import {
   getExpiry,
+  getObservation,
   isComplete,
   isCustom,
   isPermanent,
@@ -11,7 +12,6 @@ import {
   type TokenCluster,
 } from "#discovery/rules/cluster.ts";
 import { hasReported, listCurrentMembers } from "#discovery/rules/current-members.ts";
-import { isFollowable } from "#discovery/rules/follow/known-members.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import { assessTokenHealth } from "#discovery/rules/phase.ts";
@@ -24,12 +24,18 @@ import type { PageContent } from "#net/web/page.ts";
 import { sortByName } from "#net/web/sort-by-name.ts";
 import { renderAnnouncementList } from "../browser/announcement-list.ts";
 import {
+  getHealthBadgeText,
   renderBackupSection,
   renderMemberHealth,
   renderProblemsBanner,
   renderReportAge,
 } from "../browser/health-view.ts";
-import { renderLastContact, renderObservedRow, renderUnobservedBanner } from "../browser/observed-view.ts";
+import {
+  getObservedBadgeText,
+  renderLastContact,
+  renderObservedRow,
+  renderUnobservedBanner,
+} from "../browser/observed-view.ts";
 import { renderDate } from "../browser/time-text.ts";
 import type { HttpServices } from "../context.ts";
 import { buildObservedStatus } from "../observed-status.ts";
@@ -51,14 +57,22 @@ export function renderTokenPage(
   notice: Markup | "",
 ): PageContent {
   const now = services.discovery.systemNow();
-  const running = describeRunningCluster(cluster, now, services.follower);
-  const observed = isFollowable(cluster) ? buildObservedStatus(services, cluster) : undefined;
+  const assessment = assessCluster(cluster, now, services.follower);
+  const running = describeRunningCluster(cluster, assessment, now);
+  const observed = buildObservedStatus(services, cluster, assessment);
   const { token, kind, createdAt, createdBy, createdFrom, settings } = cluster;
   const expiresAt = getExpiry(cluster);
   const title = getDisplayName(cluster);
-  const problem = findTokenProblem(cluster, now);
+  const problem = findTokenProblem(cluster, assessment, now);
   const health = assessTokenHealth(cluster, now);
-  const isOwnFault = problem?.kind === "fault" && problem.text !== health?.findings[0]?.problem;
+  const { state = "unobserved", problems = [] } = assessment ?? {};
+  const [tone] = health ? getHealthBadgeText(health) : getObservedBadgeText(state, problems);
+  // The banner of problems leaves out rejections, and a silence, which a report's age explains for a signed token.
+  const isOwnFault =
+    problem?.kind === "fault" &&
+    (health === undefined
+      ? problems.every(({ code }) => code === "cluster_silent")
+      : problems.every(({ code }) => code === "vacancy"));
   const renderSearchLink = (field: string, value: string | undefined): Markup | undefined =>
     value
       ? html`<a href="${root + formatListPath({ filter: "all", search: `${field}:${value}`, after: "" })}">${value}</a>`
@@ -87,8 +101,8 @@ export function renderTokenPage(
   const announced = renderAnnouncementList(cluster, now);
   const clusterPage = root + getTokenPath(cluster).slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
-<h1>${title}</h1><p>${renderStatusBadge(cluster, now)} ${health ? renderReportAge(health, now) : formatMessageHtml((running && describeAnswers(running)) ?? summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the token&rsquo;s page</a></p>
-${notice}${renderUnobservedBanner(observed)}${health && renderProblemsBanner(health, root)}${isOwnFault ? banner("bad", "This token needs attention", formatMessageHtml(toPrintable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
+<h1>${title}</h1><p>${renderStatusBadge(cluster, assessment, now)} ${health ? renderReportAge(health, now) : formatMessageHtml((running && describeAnswers(running)) ?? summarizeMembers(cluster, assessment, now))} <a href="${clusterPage}">Open the token&rsquo;s page</a></p>
+${notice}${renderUnobservedBanner(observed)}${renderProblemsBanner(problems, tone, root)}${isOwnFault ? banner("bad", "This token needs attention", formatMessageHtml(toPrintable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
 <dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
 ${members}${health && renderBackupSection(cluster, health, root, now)}${renderMachines("Proxies", listProxies(cluster), renderRow)}
 ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
@@ -119,7 +133,7 @@ function renderMachines<T extends { readonly name: string }>(
 export function renderExtendPage(
   cluster: TokenCluster,
   id: string,
-  now: number,
+  summary: string,
   root: string,
   fields: URLSearchParams,
   until: number | undefined,
@@ -132,16 +146,71 @@ export function renderExtendPage(
         ? html`The token will expire on <b>${renderDate(until)}</b> instead of ${renderDate(present)}.`
         : html`The token has already been extended until ${renderDate(present)}, so this changes nothing.`;
   const submit = html`${hiddenFields(fields)}<button>Extend token</button>`;
-  return renderConfirmation("Extend", cluster, id, now, root, text, submit);
+  return renderConfirmation("Extend", cluster, id, summary, root, text, submit);
 }
 
-export function renderDeletePage(cluster: TokenCluster, id: string, now: number, root: string): PageContent {
+/**
+ * Offers to confirm the cluster that answers in the place of the token's, or says what has become of that.
+ * @param submitted The ID that the visitor has just confirmed.
+ */
+export function renderOffer(
+  cluster: TokenCluster,
+  id: string,
+  root: string,
+  submitted: string | null,
+): Markup | "" {
+  const { clusterId, offeredId, confirmedId } = getObservation(cluster) ?? {};
+  if (offeredId !== undefined && offeredId === confirmedId)
+    return banner(
+      "good",
+      "Cluster confirmed",
+      html`The client records will follow it once a look or a sync has seen it serve.`,
+    );
+  if (offeredId !== undefined)
+    return banner(
+      "warning",
+      "Is this your cluster after a restore?",
+      html`Cluster <code>${offeredId}</code> answers at this token&rsquo;s addresses. <a href="${root}admin/confirm?id=${id}&amp;cluster=${offeredId}">Confirm…</a>`,
+    );
+  if (submitted === null) return "";
+  return submitted === clusterId
+    ? banner("good", "Cluster confirmed", html`The client records now follow it.`)
+    : banner("warning", "That cluster no longer answers", html`The client records have not changed.`);
+}
+
+export function renderConfirmPage(
+  cluster: TokenCluster,
+  id: string,
+  summary: string,
+  root: string,
+  clusterId: string,
+): PageContent {
+  const text = html`The token&rsquo;s clients will be sent to cluster <code>${clusterId}</code>. Only confirm it if it is this cluster after a restore or a rebuild, because clients would otherwise read and write somebody else&rsquo;s data. <code>etcdctl endpoint status -w fields</code> shows a cluster&rsquo;s ID, which is <code>${BigInt(`0x${clusterId}`).toString()}</code> in its decimal form.`;
+  const submit = html`${hiddenFields([["cluster", clusterId]])}<button>Confirm cluster</button>`;
+  return renderConfirmation(
+    "Confirm",
+    cluster,
+    id,
+    summary,
+    root,
+    text,
+    submit,
+    "Confirm the new cluster of",
+  );
+}
+
+export function renderDeletePage(
+  cluster: TokenCluster,
+  id: string,
+  summary: string,
+  root: string,
+): PageContent {
   const text = html`Its discovery URL and DNS records stop working. ${describeDeletion(cluster)} You cannot undo this.`;
   return renderConfirmation(
     "Delete",
     cluster,
     id,
-    now,
+    summary,
     root,
     text,
     html`<button class="danger">Delete token</button>`,
@@ -170,15 +239,16 @@ function renderConfirmation(
   verb: string,
   cluster: TokenCluster,
   id: string,
-  now: number,
+  summary: string,
   root: string,
   text: Markup,
   submit: Markup,
+  heading = verb,
 ): PageContent {
-  const title = `${verb} ${getDisplayName(cluster)}?`;
+  const title = `${heading} ${getDisplayName(cluster)}?`;
   return {
     title,
-    main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${hashToken(cluster.token)}</code> · ${summarizeMembers(cluster, now)}</p><p>${text}</p>
+    main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${hashToken(cluster.token)}</code> · ${summary}</p><p>${text}</p>
 <form method="post" action="${root}admin/${verb.toLowerCase()}?id=${id}" class="actions"><a href="${root}admin/token?id=${id}">Cancel</a>${submit}</form></div>`,
   };
 }

@@ -6,11 +6,11 @@ import { includesNetwork } from "#lib/includes-network.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { isComplete, listRegisteredVoters, type TokenRecord } from "../cluster.ts";
 import { hasReported } from "../current-members.ts";
-import { getObservedState } from "../follow/condition.ts";
+import type { Assessment } from "../follow/judge-observation.ts";
 import { isFollowable } from "../follow/known-members.ts";
 import { computeFootprint } from "../footprint.ts";
 import { isCluster, isExpired } from "../token-state.ts";
-import { findSilenceStart, type Watcher } from "./fleet.ts";
+import { assessCluster, type Watcher } from "./fleet.ts";
 
 const MINUTE_MS = 60_000;
 /** How long a token counts as in use after its creation, after a registration, and after the last founder's. */
@@ -27,7 +27,7 @@ export interface PurgeQuery {
   /** A tombstone's age counts from the expiry or deletion of its token. */
   readonly olderThanMs?: number | undefined;
   readonly newerThanMs?: number | undefined;
-  /** See `findSilenceStart`. */
+  /** See `Assessment.silentSince`. */
   readonly silentForMs?: number | undefined;
   readonly watcher?: Watcher | undefined;
   readonly includesProtected: boolean;
@@ -78,22 +78,25 @@ export function evaluatePurge(
     (networks === undefined || includesNetwork(networks, network)) &&
     (label === undefined || (isCluster(state) && state.settings.label === label)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
-    (newerThanMs === undefined || ageMs < newerThanMs) &&
-    (silentForMs === undefined ||
-      (isFollowable(state) &&
-        (findSilenceStart(state, watcher) ?? now) <= (previewedAt ?? now) - silentForMs));
+    (newerThanMs === undefined || ageMs < newerThanMs);
   if (!isMatch) return undefined;
+  // A signed token is protected by its footprint for as long as its cluster reports.
+  const assessment = isFollowable(state) ? assessCluster(state, now, watcher) : undefined;
+  if (silentForMs !== undefined && (assessment?.silentSince ?? now) > (previewedAt ?? now) - silentForMs)
+    return undefined;
   const isProtected =
     state.createdBy !== undefined ||
     now < protectedUntil ||
     isBootstrapping(state, now) ||
-    isRunning(state, now);
+    mayBeRunning(assessment);
   return isProtected && !includesProtected ? "kept" : "deleted";
 }
 
-/** The oldest tokens usually belong to production clusters, so a filter by age must not take those that are seen running. */
-function isRunning(state: TokenRecord, now: number): boolean {
-  return isFollowable(state) && ["healthy", "degraded"].includes(getObservedState(state, now));
+/** The oldest tokens usually belong to production clusters, so a filter by age must not take those that were running lately. */
+function mayBeRunning(assessment: Assessment | undefined): boolean {
+  return (
+    assessment?.state === "healthy" || (assessment?.fault !== undefined && assessment.fault.kind !== "silent")
+  );
 }
 
 /** Whether a cluster may be starting from this token. A purge skips it, because a filter can also match innocent users. */

@@ -1,13 +1,15 @@
 /** Turns a token into target groups for Prometheus' HTTP service discovery. No label may reveal the token. Pure. */
 import { joinHostPort } from "#lib/host-port.ts";
-import type { SignedCluster, TokenCluster } from "../cluster.ts";
-import { hasReported, listCurrentMembers } from "../current-members.ts";
-import { listClientTargets } from "../dns/client-targets.ts";
+import type { TokenCluster } from "../cluster.ts";
+import { listCurrentMembers } from "../current-members.ts";
+import { type ClientTarget, listClientTargets, sortObservedTargets } from "../dns/client-targets.ts";
 import { toPublishedCluster } from "../dns/dns-records.ts";
-import { getObservedState } from "../follow/condition.ts";
-import { type Followed, isFollowable } from "../follow/known-members.ts";
+import { toClientEntry } from "../follow/client-entries.ts";
+import { listMembers } from "../follow/condition.ts";
+import { SILENT_FAULT_MS } from "../follow/judge-observation.ts";
 import { hashToken } from "../hash-token.ts";
-import { findFault, SILENT_FAULT_MS } from "./fleet.ts";
+import { getSignedMessages } from "../signed/stored-messages.ts";
+import { assessCluster, type Watcher } from "./fleet.ts";
 
 export interface TargetGroup {
   readonly targets: readonly string[];
@@ -16,7 +18,7 @@ export interface TargetGroup {
 
 /**
  * Returns a group for each started member, at the address that its client record has or would have. Unlike DNS, it keeps
- * learners, and members that are down, so that their `up` falls to 0.
+ * learners, and members that are down, fail or have the other scheme, so that their `up` can fall to 0.
  * @param clientPort `--dns-client-port`, if it is set.
  * @param now Milliseconds since 1970.
  */
@@ -24,19 +26,13 @@ export function listTargetGroups(
   cluster: TokenCluster,
   clientPort: number | undefined,
   now: number,
+  watcher: Watcher | undefined,
 ): readonly TargetGroup[] {
-  if (!isScraped(cluster, now)) return [];
-  const members =
-    cluster.kind === "signed" ? listCurrentMembers(cluster) : (cluster.observation?.members ?? []);
-  const voters = members.map((member) => Object.assign({}, member, { isLearner: false }));
-  const published =
-    cluster.kind === "signed"
-      ? { ...toPublishedCluster(cluster), members: voters }
-      : toPublishedCluster({
-          ...cluster,
-          observation: cluster.observation && { ...cluster.observation, members: voters, down: [] },
-        });
-  return listClientTargets(published, clientPort).flatMap(({ id, endpoints: [endpoint] }) => {
+  const { state, fault, members = [] } = assessCluster(cluster, now, watcher) ?? {};
+  // The addresses of a cluster that is long gone may belong to anybody.
+  const reportedAt = getSignedMessages(cluster)?.reportedAt ?? 0;
+  if (state !== "healthy" && fault === undefined && now - reportedAt >= SILENT_FAULT_MS) return [];
+  return listAllTargets(cluster, clientPort).flatMap(({ id, endpoints: [endpoint] }) => {
     const member = members.find((each) => each.id === id);
     if (endpoint === undefined || member === undefined) return [];
     const labels = {
@@ -53,10 +49,17 @@ export function listTargetGroups(
   });
 }
 
-/** The addresses of a cluster that is unobserved or long gone may belong to anybody. */
-function isScraped(cluster: TokenCluster, now: number): cluster is Followed | SignedCluster {
-  if (isFollowable(cluster))
-    return getObservedState(cluster, now) === "healthy" || findFault(cluster, now) !== undefined;
-  if (cluster.kind !== "signed" || !hasReported(cluster)) return false;
-  return now - (cluster.signed.reportedAt ?? 0) < SILENT_FAULT_MS;
+function listAllTargets(cluster: TokenCluster, clientPort: number | undefined): readonly ClientTarget[] {
+  const base = toPublishedCluster(cluster);
+  if (cluster.kind === "signed") {
+    const members = listCurrentMembers(cluster).map((member) =>
+      Object.assign({}, member, { isLearner: false }),
+    );
+    return listClientTargets({ ...base, members }, clientPort);
+  }
+  const clients = listMembers(cluster)
+    .filter(({ observed, condition }) => observed?.clientUrls.length && condition !== "stranger")
+    .map((member) => toClientEntry(cluster, member));
+  const { published, otherScheme } = sortObservedTargets({ ...base, clients }, clientPort);
+  return [...published, ...otherScheme];
 }

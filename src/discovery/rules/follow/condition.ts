@@ -1,11 +1,21 @@
-/** Says how a followed cluster and each of its members are, for everything that shows or counts them. Pure. */
-import type { ObservedCondition, ObservedState } from "#discovery-api/messages/token-status.ts";
+/** Lists a followed cluster's members with their conditions. The client records and the judge both start from here. Pure. */
+import type { ObservedCondition } from "#discovery-api/messages/token-status.ts";
 import { getAddressCondition } from "./address-condition.ts";
 import { type Followed, type KnownMember, listKnownMembers } from "./known-members.ts";
 import { type Observation, SEEN_STEP_MS } from "./observation.ts";
 
 /** A cluster that is being watched renews `seenAt` every hour. After this long, nobody is watching it any more. */
 export const STALE_MS = 3 * SEEN_STEP_MS;
+
+export interface ListedMember extends KnownMember {
+  readonly condition: ObservedCondition;
+}
+
+export function listMembers(cluster: Followed): readonly ListedMember[] {
+  return listKnownMembers(cluster).map((member) =>
+    Object.assign(member, { condition: getObservedCondition(cluster.observation, member) }),
+  );
+}
 
 /** Combines the conditions of a member's addresses, as of the last look that was stored. */
 export function getObservedCondition(
@@ -33,22 +43,4 @@ export function isChecked(observation: Observation | undefined, { observed }: Kn
 /** With `follow=false`, only a sync renews the observation. */
 export function isFrozen({ settings, observation }: Followed): boolean {
   return settings.follow === false && observation?.isSynced !== true;
-}
-
-/** @param now Milliseconds since 1970. */
-export function getObservedState(cluster: Followed, now: number): ObservedState {
-  const { observation } = cluster;
-  if (observation?.state === "superseded") return "superseded";
-  if (observation?.seenAt === undefined || observation.state === "locked" || isFrozen(cluster))
-    return "unobserved";
-  if (observation.state === "silent") return "silent";
-  if (now - observation.seenAt > STALE_MS) return "unobserved";
-  const isFaulty = (member: KnownMember): boolean => {
-    const condition = getObservedCondition(observation, member);
-    if (condition === "answers" || condition === "absent") return false;
-    // A voter counts towards the majority before it starts, so the cluster already tolerates one failure less.
-    return member.isVoter || condition === "down" || condition === "stranger";
-  };
-  const hasUnasked = observation.unlistedVoterCount !== undefined;
-  return hasUnasked || listKnownMembers(cluster).some(isFaulty) ? "degraded" : "healthy";
 }

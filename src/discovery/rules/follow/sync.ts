@@ -9,7 +9,8 @@ import { type Endpoint, formatEndpoint, parseEndpoints } from "../dns/endpoint.t
 import { rejectRequest } from "../rejection.ts";
 import type { Rules } from "../rule-inputs.ts";
 import { listOwnClients } from "./client-entries.ts";
-import { getObservedState } from "./condition.ts";
+import { listMembers } from "./condition.ts";
+import { judgeObservation } from "./judge-observation.ts";
 import {
   type Followed,
   getFollowedId,
@@ -41,10 +42,17 @@ export function applySync(
   { now, isLookedAt }: SyncMoment,
 ): Synced {
   const stored = cluster.observation;
-  if (isLookedAt && !stored?.isSynced && ["healthy", "degraded"].includes(getObservedState(cluster, now)))
-    return { state: cluster, outcome: "overruled" };
+  const { views, memory } = request;
+  const newId = request.switch_to ?? views.find((it) => it.cluster_id === stored?.confirmedId)?.cluster_id;
+  const isSeenByService =
+    stored?.state === "seen" &&
+    !stored.isSynced &&
+    judgeObservation(cluster, now, isLookedAt).state !== "unobserved";
+  // The token's warning about a stranger advises the switch, also while a majority of the old cluster still answers.
+  const takesStranger =
+    newId !== undefined && listMembers(cluster).some(({ condition }) => condition === "stranger");
+  if (isSeenByService && !takesStranger) return { state: cluster, outcome: "overruled" };
 
-  const { views, switch_to: newId, memory } = request;
   const wantedId = newId ?? getFollowedId(cluster);
   const own = views.filter(({ cluster_id }) => cluster_id === (wantedId ?? cluster_id));
   const silentSince = new Map(memory?.silent.map(({ address, since }) => [address, since]));
@@ -64,7 +72,10 @@ export function applySync(
   if (wantedId !== undefined && observed.outcome === "seen" && observed.observation?.clusterId !== wantedId)
     observed = observeViews(own);
 
-  const failure = own.length === 0 && views.length > 0 ? "other-cluster" : "silent";
+  // A static cluster that was founded on the same machines has our ID, so only the rule can tell that it is another one.
+  const isOther =
+    own.length === 0 || (wantedId !== undefined && observed.observation?.offeredId === wantedId);
+  const failure = isOther && views.length > 0 ? "other-cluster" : "silent";
   const outcome = observed.outcome === "seen" ? "seen" : failure;
   // Until a sync has succeeded, a failure more likely says something about the owner's machine than about the cluster.
   if (outcome !== "seen" && (!stored?.isSynced || newId !== undefined)) return { state: cluster, outcome };
@@ -158,15 +169,8 @@ function findOpenSilence({ observation, memory }: Observed): SyncMemory | undefi
 function checkKeepsTls({ clientPort }: Rules, before: Followed, after: Followed): void {
   const listEndpoints = (cluster: Followed): Endpoint[] =>
     listClientTargets(toPublishedCluster(cluster), clientPort).flatMap(({ endpoints }) => endpoints);
-  const old = listEndpoints(before);
-  const hadOnlyTls = (endpoints: readonly Endpoint[]): boolean =>
-    endpoints.length > 0 && endpoints.every(({ scheme }) => scheme === "https");
-  const plain = listEndpoints(after).find(
-    (it) =>
-      it.scheme === "http" &&
-      (hadOnlyTls(old) || hadOnlyTls(old.filter((was) => toPlace(was) === toPlace(it)))),
-  );
-  if (plain === undefined) return;
+  const plain = listEndpoints(after).find(({ scheme }) => scheme === "http");
+  if (plain === undefined || !listEndpoints(before).some(({ scheme }) => scheme === "https")) return;
   rejectRequest(
     "less_protection",
     `a sync never turns https into http, but clients would be sent to ${formatEndpoint(plain)}`,

@@ -1,5 +1,6 @@
 /** Every form of the service, the console and the node. forms.test.ts takes each one off the straight path. */
 import type { Page } from "playwright-core";
+import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import type { TokenList } from "#discovery-api/messages/admin-api.ts";
 import type { Service } from "./service.ts";
 import { KEY } from "./service-tour.ts";
@@ -131,6 +132,24 @@ async function pressEach(page: Page, ...names: string[]): Promise<void> {
   for (const name of names) await press(page, name);
 }
 
+/** Reports a cluster of one, at the address of the token's first founder. */
+function syncMember(service: Service, url: string, clusterId: string, name: string, switchTo?: string) {
+  const clientUrl = "http://10.0.1.10:2379";
+  const member = {
+    id: clusterId,
+    name,
+    peer_urls: ["http://10.0.1.10:2380"],
+    client_urls: [clientUrl],
+    is_learner: false,
+  };
+  const view = {
+    cluster_id: clusterId,
+    members: [member],
+    answers: [{ url: clientUrl, member_id: clusterId }],
+  };
+  return new DiscoveryClient(service.url, { key: KEY }).sendSync(url, { views: [view], switch_to: switchTo });
+}
+
 const countDeletions = (expiresIn: number | undefined) => Number(expiresIn === undefined);
 
 export const SERVICE_FORMS: readonly Form<Service>[] = [
@@ -198,6 +217,25 @@ export const SERVICE_FORMS: readonly Form<Service>[] = [
     result: /Token deleted/,
     countIn: countDeletions,
   })),
+  {
+    name: "Confirm cluster",
+    source: "discovery/http/console/token-page.ts#2",
+    needsSession: true,
+    needsStore: true,
+    async prepare(service, label) {
+      const url = await service.createToken(`label=${label}&size=1`);
+      await service.register(url, "old", 0);
+      await syncMember(service, url, "c1", "old", "c1");
+      await syncMember(service, url, "c2", "new");
+      return {
+        path: `admin/list?search=${label}`,
+        reach: (page) => pressEach(page, label, "Confirm…"),
+        button: "Confirm cluster",
+        result: /Cluster confirmed/,
+        count: async () => Number((await syncMember(service, url, "c2", "new")).outcome === "seen"),
+      };
+    },
+  },
   defineConsoleForm("Preview a purge", "networks-page.ts#1", (label) => ({
     path: "admin/networks",
     typed: { label: `${label} ` },

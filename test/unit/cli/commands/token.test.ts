@@ -139,7 +139,8 @@ test("token purge --silent-for selects a cluster that has been silent that long,
     size: 1,
     members: [{ name: "m1", peerUrl: "http://10.0.0.1:2380" }],
   });
-  const lists = { members: [], reached: [], down: [], foreign: [], absent: [] };
+  const down = ["http://10.0.0.1:2380"];
+  const lists = { members: [], reached: down, down, foreign: [], absent: [] };
   const observation = { ...lists, state: "silent", isSynced: true, seenAt: clock.now } as const;
   await registry.update(gone.token, () => ({ result: undefined, states: [{ ...gone, observation }] }));
   clock.now += 3_600_000;

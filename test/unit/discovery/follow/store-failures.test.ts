@@ -23,6 +23,6 @@ test.for([
   const follower = new Follower({ discovery, registry, policy: {} as FollowPolicy, logger });
   onTestFinished(() => follower.close().then(() => discovery.close()));
   // The two searches would share one line a second.
-  if (work.includes("observed")) discovery.observed.start();
+  if (work.includes("observed")) discovery.observed.start(follower);
   await expect.poll(() => lines).toContainEqual(expect.stringContaining(work));
 });

@@ -76,6 +76,18 @@ test("without a majority, the records stay, and the token only turns silent if a
   expect(await sync([], { memory })).toMatchObject({ state: "silent", endpoints: toClientUrls(1, 2, 3) });
 });
 
+test("one member that serves the sync disproves a lost majority, and the records stay", async () => {
+  stopClock("Date");
+  const { id, sync } = await open("open");
+  await sync([view(id, FOUNDERS)]);
+  const { memory } = await sync([view(id, FOUNDERS, [M1])]);
+  vi.advanceTimersByTime(20_000);
+  expect(await sync([view(id, FOUNDERS, [M1])], { memory })).toMatchObject({
+    state: "degraded",
+    endpoints: toClientUrls(1, 2, 3),
+  });
+});
+
 test("a stranger that only has a member's client port leaves at once, but one at the guessed port does not count", async () => {
   const { id, sync } = await open("open");
   const strangerAt = (url: string) =>
@@ -124,9 +136,12 @@ test("a sync turns http into https, but https into http only after token set", a
   const { id, sync, owner, url } = await open("open");
   const secure = [1, 2, 3].map((n) => member(n, { client_urls: [toClientUrl(n, "https")] }));
   await sync([view(id, FOUNDERS)]);
-  expect((await sync([view(id, [...secure.slice(0, 1), M2, M3])])).outcome).toBe("seen");
-  await expect(sync([view(id, FOUNDERS)])).rejects.toThrow("token set URL --client-scheme http");
+  expect((await sync([view(id, [...secure.slice(0, 1), M2, M3])])).endpoints).toEqual(toClientUrls(2, 3));
   await sync([view(id, secure)]);
+  expect((await sync([view(id, [...secure.slice(0, 1), M2, M3])])).endpoints).toEqual([
+    toClientUrl(1, "https"),
+  ]);
+  await expect(sync([view(id, FOUNDERS)])).rejects.toThrow("token set URL --client-scheme http");
   await expect(sync([view("c2", [member(4)])], { switch_to: "c2" })).rejects.toThrow("never turns https");
   await owner.setSettings(url, { clientScheme: "http" });
   expect((await sync([view(id, FOUNDERS)])).endpoints).toEqual(toClientUrls(1, 2, 3));

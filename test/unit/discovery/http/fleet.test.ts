@@ -5,13 +5,13 @@ import { startSession } from "#discovery/http/console/sign-in.ts";
 import type { TargetGroup } from "#discovery/rules/admin/scrape-targets.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { Followed } from "#discovery/rules/follow/known-members.ts";
-import type { Look } from "#discovery/rules/follow/look.ts";
+import type { Look, MemberStatus } from "#discovery/rules/follow/look.ts";
 import type { LookMemory } from "#discovery/rules/follow/observe.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { PurgeResult, TokenDetails, TokenList } from "#discovery-api/messages/admin-api.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { Member } from "#etcd-api/peers/member.ts";
-import { computeClusterId } from "#etcd-api/proto/member-id.ts";
+import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
 import { signFor } from "#test/support/sign-for-service.ts";
 import { descriptor, reportWithHealth } from "../support/signed-messages.ts";
 import { ADMIN_KEY, writeSecretFile } from "../support/start-service.ts";
@@ -27,7 +27,27 @@ function createMember(n: number, more?: Partial<Member>): Member {
   return { id: BigInt(n), name: `m${n}`, ...urls, isLearner: false, ...more };
 }
 
-interface Scene extends Pick<Look, "sync" | "locked" | "isClaimed"> {
+/** What the founders' client ports say. A founder that is left out gives no evidence. */
+function answerStatus(changes: Readonly<Record<number, Partial<MemberStatus>>>): Pick<Look, "clients"> {
+  const status: MemberStatus = {
+    type: "status",
+    clusterId: formatId(computeClusterId(FOUNDERS.map(BigInt))),
+    leaderId: "1",
+    version: "3.5.21",
+    revision: 1n,
+    raftIndex: 9n,
+    dbBytes: 2_000_000,
+    alarms: [],
+  };
+  const entries = Object.entries(changes).map(
+    ([n, more]) => [`http://10.0.0.${n}:4001`, { ...status, ...more }] as const,
+  );
+  return { clients: new Map(entries) };
+}
+
+const LEADERLESS = { leaderId: undefined };
+
+interface Scene extends Pick<Look, "sync" | "locked" | "isClaimed" | "clients"> {
   readonly members?: readonly Member[];
   /** The addresses at which another cluster answers. */
   readonly strangers?: readonly number[];
@@ -48,7 +68,7 @@ async function open() {
     console: { follower },
   });
   const { app, clock, discovery } = harness;
-  discovery.observed.start();
+  discovery.observed.start(follower);
   await expect.poll(() => discovery.observed.isLoading).toBe(false);
   const [cookie = ""] = startSession(ORIGIN, "ops", ADMIN_KEY).split(";");
   const read = async (path: string): Promise<string> =>
@@ -95,6 +115,7 @@ async function open() {
     ...harness,
     follower,
     read,
+    cookie,
     ask,
     found,
     /** Creates a token whose cluster was healthy, and is now as the arguments say. */
@@ -135,9 +156,11 @@ test("the page and token show have the present members, and the page's commands 
   expect(page).toContain("ETCDCTL_ENDPOINTS=http://10.0.0.1:4001,http://10.0.0.4:4001 ");
   const shown = formatTokenDetails(await cluster.details());
   expect(shown).toMatch(
-    /State: +degraded: 2 of 3 members answer\nLast contact: +within the minute\nProblem: +m2 is down; start/,
+    /State: +degraded: 2 of 3 members answer\nLast contact: +within the minute\nProblem: +m2 is unreachable; check/,
   );
-  expect(shown).toMatch(/^<i>m4 +4 +member +answers +3\.5\.21 +\S+ +http:\/\/10\.0\.0\.4:4001$/m);
+  expect(shown).toMatch(
+    /^<i>m4 +4 +member +answers,unchecked +3\.5\.21 +- +\S+ +http:\/\/10\.0\.0\.4:4001$/m,
+  );
 });
 
 test.for(["open", "dns"] as const)(
@@ -184,7 +207,7 @@ test("the last contact is only now while the service itself looks", async () => 
     (await Promise.all([watched.details(), synced.details()])).map(({ running }) => running?.contact);
   expect(await readContacts()).toEqual(["within the minute", "within the hour"]);
   follower.mayLook = false;
-  expect(await readContacts()).toEqual(["within the hour", "within the hour"]);
+  expect(await readContacts()).toEqual([undefined, "within the hour"]);
   clock.now += 4 * HOUR_MS;
   expect(await readContacts()).toEqual([undefined, undefined]);
   expect(await synced.page()).toMatch(/The cluster is unobserved.*4 hours ago.*last sync was hours ago/s);
@@ -207,10 +230,10 @@ test("the API and the console list each cluster's state, and filter by it", asyn
   }
   const table = formatTokenList(await list("complete"), clock.now);
   expect(table.split("\n")).toHaveLength(6);
-  expect(table).toMatch(/degraded +2\/3 +3\.5\.21 +within the minute .* m3 is down$/m);
+  expect(table).toMatch(/degraded +2\/3 +3\.5\.21 +within the minute .* m3 is unreachable$/m);
   expect(table).toMatch(/silent +0\/3 +3\.5\.21 +3m ago .* no member answers$/m);
   expect(await read("/admin/list?filter=degraded")).toMatch(
-    /m3 is down.*3 members.*etcd 3\.5\.21.*<td>within the minute</,
+    /m3 is unreachable.*3 members.*etcd 3\.5\.21.*<td>within the minute</,
   );
 });
 
@@ -228,8 +251,8 @@ test("the console and the metrics agree on what needs attention, and a cluster t
 
   clock.now += 25 * HOUR_MS;
   await mended.see();
-  expect(await listInConsole("attention")).toEqual(["minority"]);
-  expect(await listFaults()).toEqual(['lost_majority"} 1']);
+  expect(await listInConsole("attention")).toEqual(["minority", "stranger", "down"]);
+  expect(await listFaults()).toEqual(['lost_majority"} 1', 'unobserved"} 2']);
 });
 
 test.for(["open", "dns"] as const)(
@@ -242,15 +265,20 @@ test.for(["open", "dns"] as const)(
     });
     const list = async () => formatTokenList([await cluster.details()], clock.now);
     await cluster.see([1, 2], withThird({}));
-    expect(await list()).toMatch(/degraded +2\/3 .* m3 has never started$/);
-    expect(formatTokenDetails(await cluster.details())).toMatch(/Problem: +m3 has never started; start/);
+    expect(await list()).toMatch(/degraded +2\/3 .* m3 has never started at /);
+    expect(formatTokenDetails(await cluster.details())).toMatch(
+      /Problem: +m3 has never started at .*; start/,
+    );
     expect([await listInConsole("attention"), await listFaults()]).toEqual([["a"], ['member_down"} 1']]);
 
     // After `etcdctl member add`, a member has no name until it starts.
     await cluster.see([1, 2], withThird({ name: "" }));
-    expect(await list()).toMatch(/ http:\/\/10\.0\.0\.3:2380 has never started$/);
+    expect(await list()).toMatch(/ 3 has never started at http:\/\/10\.0\.0\.3:2380,/);
     await cluster.see([1], withThird({ name: "" }));
-    expect(await list()).toMatch(/no majority answers: m2 is down, and \S+ has never started$/);
+    expect((await cluster.details()).problems).toEqual([
+      "the cluster has no quorum: m2 is unreachable",
+      expect.stringContaining("3 has never started"),
+    ]);
     await cluster.see([1, 2], withThird({ name: "", isLearner: true }));
     expect(await list()).toMatch(/healthy +2\/2 .* -$/);
   },
@@ -267,6 +295,139 @@ test("a cluster that was never seen has no count of answers, and a stranger come
   await expect.poll(async () => (await cluster.details()).refusals).toHaveLength(1);
   expect(await list()).toMatch(/ another cluster answers at the address of m3$/);
   expect(await read("/admin/list?filter=attention")).toContain("address of m3");
+});
+
+test("the leader, an alarm, the databases and a failing member are shown, and the alarm is the worst fault", async () => {
+  const { run, listFaults, listTargets, listInConsole } = await open();
+  const alarms = [{ member: "2", type: "NOSPACE" }];
+  const cluster = await run("a", FOUNDERS, answerStatus({ 1: { alarms }, 2: { alarms }, 3: LEADERLESS }));
+  const details = await cluster.details();
+  expect(details.observed?.members).toMatchObject([
+    { condition: "answers", leader: true, checked: true, db_bytes: 2_000_000 },
+    { condition: "answers", alarms: ["NOSPACE"] },
+    { condition: "failing" },
+  ]);
+  expect(formatTokenDetails(details)).toMatch(
+    /degraded: 2 of 3.*Problem: +the database is full: m2 .*Problem: +m3 is running, but not serving.*m1 +1 +leader +answers +3\.5\.21 +2\.0 MB.*answers,NOSPACE/s,
+  );
+  const page = await cluster.page();
+  expect(page).toMatch(
+    /verdict bad.*database is full.*2\.0 MB database.*>Leader<.*>NOSPACE<.*>Not serving</s,
+  );
+  expect(page).toMatch(/ENDPOINTS=\S+10\.0\.0\.3:4001 \\\s+etcdctl endpoint/);
+  expect([await listFaults(), await listInConsole("attention")]).toEqual([['alarm"} 1'], ["a"]]);
+  expect(await listTargets()).toHaveLength(3);
+
+  await cluster.see(FOUNDERS, answerStatus({ 1: {}, 2: {}, 3: LEADERLESS }));
+  expect(await listFaults()).toEqual(['member_down"} 1']);
+  await cluster.see(FOUNDERS, answerStatus({ 1: {}, 2: {} }));
+  expect(await listFaults()).toEqual([]);
+  expect(formatTokenDetails(await cluster.details())).toMatch(/m3 +3 +member +answers,unchecked/);
+});
+
+test("members that answer without a leader have lost their majority, and no purge takes their token", async () => {
+  const { run, listFaults, listTargets, ask, clock } = await open();
+  const cluster = await run("a", FOUNDERS, answerStatus({ 1: LEADERLESS, 2: LEADERLESS, 3: LEADERLESS }));
+  clock.now += 48 * HOUR_MS;
+  expect(await cluster.details()).toMatchObject({
+    summary: "silent: 3 of 3 members answer, but none serves",
+    problem: "the cluster has no quorum: m1, m2, m3 have no leader",
+  });
+  expect([await listFaults(), (await listTargets()).length]).toEqual([['lost_majority"} 1'], 3]);
+  for (const filter of ["silent-for=1h&include-protected=true", "older-than=1h"])
+    await ask(`storage/purge?confirm=true&${filter}`, "POST");
+  expect((await ask<TokenList>("tokens")).tokens).toHaveLength(1);
+});
+
+test("a member that the service has never reached may complete a majority, so nobody is paged", async () => {
+  const { found, listFaults } = await open();
+  const cluster = await found("a");
+  await cluster.see([1, 2]);
+  await cluster.see([1]);
+  expect(await cluster.details()).toMatchObject({
+    summary: "degraded: 1 of 3 members answers",
+    problem: "cannot tell whether the cluster has a quorum: m3 has not answered",
+  });
+  expect(await listFaults()).toEqual(['member_down"} 1']);
+});
+
+test("a cluster that nobody sees any more needs attention, and keeps its targets and its token for a week", async () => {
+  const { run, found, discovery, ask, clock, listFaults, listTargets, listInConsole } = await open();
+  await found("never-seen");
+  await run("synced", FOUNDERS, { sync: "own" });
+  await run("stale");
+  await run("locked", [], { locked: FOUNDERS.map((n) => `http://10.0.0.${n}:2380`) });
+  const frozen = await run("frozen");
+  await discovery.edits.setSettings(frozen.token, { follow: false }, { from: "127.0.0.1" });
+  expect(await listFaults()).toEqual(['unobserved"} 2']);
+  clock.now += 4 * HOUR_MS;
+  expect(await listFaults()).toEqual(['sync_stopped"} 1', 'unobserved"} 3']);
+  expect(await listTargets()).toHaveLength(12);
+  await ask("storage/purge?confirm=true&older-than=1h", "POST");
+  expect(await listInConsole("attention")).toEqual(["frozen", "locked", "stale", "synced"]);
+  expect((await ask<TokenList>("tokens?label=synced")).tokens[0]?.problem).toMatch(/^no sync has seen/);
+  clock.now += 7 * 24 * HOUR_MS;
+  expect([await listFaults(), await listTargets()]).toEqual([[], []]);
+});
+
+test("a service that restarts with --follow off calls no cluster healthy, and pages for none", async () => {
+  const { run, discovery, follower, listFaults, listTargets, ask } = await open();
+  await run("healthy");
+  await run("minority", [1]);
+  follower.mayLook = false;
+  discovery.observed.start(undefined);
+  await expect.poll(listFaults).toEqual(['unobserved"} 2']);
+  expect((await ask<TokenList>("tokens?state=unobserved")).tokens).toHaveLength(2);
+  expect(await listTargets()).toHaveLength(6);
+});
+
+test("Prometheus' targets keep a member on the other scheme", async () => {
+  const { run, listTargets } = await open();
+  const members = [
+    createMember(1),
+    createMember(2),
+    createMember(3, { clientUrls: ["https://10.0.0.3:4001"] }),
+  ];
+  const cluster = await run("a", FOUNDERS, { members });
+  expect((await cluster.details()).client_endpoints).toHaveLength(2);
+  expect(await listTargets()).toHaveLength(3);
+});
+
+test("the console confirms the offered cluster and no other, looks at once, and logs it", async () => {
+  const { run, app, cookie, read, follower, clock, logged, listFaults } = await open();
+  const restore = { clusterId: 0xc2n, members: FOUNDERS.map((n) => createMember(n, { name: `r${n}` })) };
+  const cluster = await run("a", FOUNDERS, restore);
+  clock.now += 48 * HOUR_MS;
+  expect(await listFaults()).toEqual(['unconfirmed"} 1']);
+  expect((await cluster.details()).observed?.offered_cluster_id).toBe("c2");
+  const [id] = /(?<=token\?id=)\w+/.exec(await read("/admin/list?filter=attention")) ?? [];
+  expect(await read(`/admin/token?id=${id}`)).toContain(`admin/confirm?id=${id}&amp;cluster=c2`);
+  expect(await read(`/admin/confirm?id=${id}&cluster=c2`)).toMatch(/<code>c2<.*<code>194<.*Confirm cluster/s);
+  follower.lookNow = () => cluster.see(FOUNDERS, restore);
+  const confirm = async (clusterId: string, origin = ORIGIN) => {
+    const init = {
+      method: "POST",
+      headers: { cookie, origin },
+      body: new URLSearchParams({ cluster: clusterId }),
+    };
+    const response = await app.request(`${ORIGIN}/admin/confirm?id=${id}`, init);
+    return response.status === 303
+      ? read(`/admin/token?${response.headers.get("location")?.split("?")[1]}`)
+      : response.status;
+  };
+  expect(await confirm("c2", "http://other.test")).toBe(403);
+  expect(await confirm("c3")).toContain("Is this your cluster");
+  for (const _ of [1, 2]) expect(await confirm("c2")).toContain("The client records now follow it");
+  expect(await cluster.details()).toMatchObject({ cluster_id: "c2", running: { state: "healthy" } });
+  expect(await listFaults()).toEqual([]);
+  expect(logged.filter((line) => /cluster (confirmed|adopted)/.test(line))).toEqual([
+    expect.stringMatching(/cluster confirmed.*ops.*c2/),
+  ]);
+
+  await cluster.see(FOUNDERS, { ...restore, clusterId: 0xc4n });
+  expect(logged).toContainEqual(
+    expect.stringMatching(/cluster adopted.*"cluster-id":"c4","old-cluster-id":"c2"/),
+  );
 });
 
 test("a purge by silence only takes the clusters that were seen to be silent for that long", async () => {

@@ -4,7 +4,7 @@
  */
 
 import { expect, test } from "vitest";
-import { findTokenProblem } from "#discovery/http/token-summary.ts";
+import { summarizeToken } from "#discovery/http/token-summary.ts";
 import type { SignedCluster, TokenRecord } from "#discovery/rules/cluster.ts";
 import {
   buildInitialClusterValue,
@@ -96,7 +96,7 @@ test("a signed token is abandoned after its founding window, unless a machine ha
     "founding",
     "abandoned",
   ]);
-  expect(findTokenProblem(token.cluster, late)?.text).toBe(
+  expect(summarizeToken(token.cluster, late).problem).toBe(
     "the founding window has ended with 2 members missing",
   );
   token.send(announcement(NOW, 1, "cannot-report"));

@@ -76,7 +76,7 @@ export async function startFollowing(
     await settle();
   };
   if (!isOff) await restart();
-  discovery.observed.start();
+  discovery.observed.start(follower);
   const responder = new Responder({
     zones: ["etcd.internal"],
     allowedDomains: [],
