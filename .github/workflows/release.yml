@@ -38,7 +38,7 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm ci
       # Downloads the official Node, etcd and rclone, and checks their hashes.
-      - run: npm run package
+      - run: npm run package -- --official-node --etcd-image
       - if: runner.arch == 'X64'
         run: npm pack --pack-destination release
       - uses: actions/upload-artifact@v4

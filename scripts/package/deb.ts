@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { must } from "#lib/assert.ts";
 import { ARCHITECTURE, copy, link, run, write } from "./files.ts";
-import { CURRENT, describeNode, installTree, listBinaries, type Tree } from "./tree.ts";
+import { listDebianLibraries, listSymbolVersions } from "./requirements.ts";
+import { CURRENT, installTree, type Tree } from "./tree.ts";
 
 const TEMPLATES = join(import.meta.dirname, "debian");
 
@@ -39,10 +40,10 @@ export function writeDeb(tree: Tree, stage: string, file: string, level: number)
     // Debian sorts "~" before everything else, so the release is an upgrade from its test build.
     VERSION: tree.version.replace("-", "~"),
     FOLDER: tree.version,
-    NODE: describeNode(tree.version),
+    NODE: tree.node,
     ARCHITECTURE,
     KIB: String(Number.parseInt(run("du", "-sk", stage), 10)),
-    GLIBC: findRequiredGlibc(tree),
+    LIBRARIES: listDebianLibraries(listSymbolVersions(tree)).join(", "),
   };
   for (const name of readdirSync(TEMPLATES)) {
     const text = readFileSync(join(TEMPLATES, name), "utf8").replaceAll(/@([A-Z]+)@/g, (_, key: string) =>
@@ -51,14 +52,4 @@ export function writeDeb(tree: Tree, stage: string, file: string, level: number)
     write(join(stage, "DEBIAN", name), text, text.startsWith("#!") ? 0o755 : 0o644);
   }
   run("dpkg-deb", "--root-owner-group", "-Zgzip", `-z${level}`, "--build", stage, file);
-}
-
-/** Returns the newest version of the C library's symbols that a binary uses. */
-function findRequiredGlibc(tree: Tree): string {
-  const minors = listBinaries(tree).flatMap((binary) => {
-    // The binary's own requirements come first, and those of its libraries follow.
-    const [, own = ""] = run("ldd", "--verbose", binary).split(/^\t\/.*:$/m);
-    return [...own.matchAll(/GLIBC_2\.(\d+)/g)].map(([, minor]) => Number(minor));
-  });
-  return `2.${Math.max(...minors)}`;
 }

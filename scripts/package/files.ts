@@ -9,9 +9,14 @@ export function run(program: string, ...args: readonly string[]): string {
   return execFileSync(program, args, { encoding: "utf8", stdio: "pipe" }).trim();
 }
 
+/** Runs ldd without the variables that choose other libraries, because they will not be set where a package runs. */
+export function runLdd(...args: readonly string[]): string {
+  return run("env", "-u", "LD_LIBRARY_PATH", "-u", "LD_PRELOAD", "ldd", ...args);
+}
+
 /** Returns the paths of the shared libraries that the binaries load. */
 export function listLibraries(binaries: readonly string[]): string[] {
-  return run("ldd", ...binaries).match(/\/.+(?= \(0x)/g) ?? [];
+  return runLdd(...binaries).match(/\/.+(?= \(0x)/g) ?? [];
 }
 
 export function write(file: string, content: string | Buffer, mode = 0o644): void {

@@ -33,9 +33,12 @@ interface Reader {
   readonly place: Place;
   /** An installed quorate, which replaces the commands of a clone. */
   readonly installed?: string;
+  /** A command that starts the service in the background, and replaces `npm start`. */
+  readonly startService?: string;
 }
 
-export async function pasteReadme(lab: Lab, { folder, place, installed }: Reader): Promise<void> {
+export async function pasteReadme(lab: Lab, reader: Reader): Promise<void> {
+  const { folder, place, installed, startService } = reader;
   const steps = [...README.matchAll(STEP)].map(([, commands = "", output = ""]) => ({ commands, output }));
   expect(steps).toHaveLength(README.split(/^```(?:sh|bash|console)(?! not typed: .)/m).length - 1);
 
@@ -51,11 +54,13 @@ export async function pasteReadme(lab: Lab, { folder, place, installed }: Reader
   const keys = join(lab.dir, "keys");
   await lab.ok("mkfifo", [keys]);
   let running: Program | undefined;
+  const freeFirstTerminal = async (): Promise<void> => {
+    if (running === undefined) return;
+    writeFileSync(keys, CTRL_C);
+    await running.waitForExit();
+  };
   const runInFirstTerminal = async (script: string, subcommand: string): Promise<string> => {
-    if (running !== undefined) {
-      writeFileSync(keys, CTRL_C);
-      await running.waitForExit();
-    }
+    await freeFirstTerminal();
     const command = installed === undefined ? script : `${installed} ${subcommand}`;
     const terminal = `cd '${folder}' && exec script -qec 'exec ${command}' /dev/null <>'${keys}'`;
     running = lab.start(script, "sh", ["-c", terminal], { env, place, patienceMs: LONG_WAIT_TIMEOUT_MS });
@@ -70,7 +75,10 @@ export async function pasteReadme(lab: Lab, { folder, place, installed }: Reader
   for (const { commands, output } of steps) {
     if (commands === "npm run up\n")
       expectOutput(await runInFirstTerminal("npm run up", "up"), `…${output.trim()}…`, commands);
-    else if (commands === "npm start\n")
+    else if (commands === "npm start\n" && startService !== undefined) {
+      await freeFirstTerminal();
+      expectOutput(await shell.run(`${startService} || echo failed with $?`), "", startService);
+    } else if (commands === "npm start\n")
       expectOutput(await runInFirstTerminal("npm start", "serve"), `…${banner}`, commands);
     else {
       const typed = commands.replaceAll("bin/quorate", (inClone) => installed ?? inClone);

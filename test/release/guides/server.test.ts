@@ -1,11 +1,13 @@
-/** The sessions on a server, except for those of install.test.ts. */
+/** The sessions on a server, except for those of install.test.ts and lan.test.ts. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { servers } from "#test/support/lab/server.ts";
 import { findSessions } from "#test/support/lab/typed.ts";
-import { INSTALL_PAGE, typeOnServer } from "./type-on-server.ts";
+import { INSTALL_PAGE, LAN_PAGE, typeOnServer } from "./type-on-server.ts";
 
-const sessions = findSessions("server").filter(({ name }) => !name.startsWith(INSTALL_PAGE));
+const sessions = findSessions("server").filter(
+  ({ name }) => !name.startsWith(INSTALL_PAGE) && !name.startsWith(LAN_PAGE),
+);
 const scripts = [
   "member-unit.md",
   "service-containers.md",

@@ -1,32 +1,14 @@
-/** Types the sessions that clone the repository and use npm. They see the last commit, not the working tree. */
-import { symlinkSync } from "node:fs";
-import { dirname, join } from "node:path";
+/** The sessions on a workstation, except for that of lan.test.ts. */
 import { expect, test } from "vitest";
-import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
-import { HERE, openLab } from "#test/support/lab/lab.ts";
-import { Shell } from "#test/support/lab/shell.ts";
+import { openLab } from "#test/support/lab/lab.ts";
 import { findSessions } from "#test/support/lab/typed.ts";
-import { typeStrictly } from "#test/support/lab/typist.ts";
+import { LAN_PAGE, requireFittingNode } from "./type-on-server.ts";
+import { typeOnWorkstation, workstationTools } from "./type-on-workstation.ts";
 
-for (const { name, text } of findSessions("workstation")) {
+for (const { name, text } of findSessions("workstation").filter((each) => each.name !== LAN_PAGE)) {
   test(`${name}: its commands work in a fresh clone`, async (context) => {
-    const [lab] = openLab(context, requireBoth(findProgram("npm"), findProgram("dpkg-deb")));
-    symlinkSync(join(import.meta.dirname, "../../.."), join(lab.dir, "REPOSITORY"));
-    const environment = {
-      PATH: [join(lab.dir, "bin"), dirname(process.execPath), process.env["PATH"]].join(":"),
-      npm_config_prefix: lab.dir,
-      npm_config_prefer_offline: "true",
-      npm_config_audit: "false",
-      // A release is tested on its tag, and Git would explain the detached HEAD.
-      GIT_CONFIG_COUNT: "1",
-      GIT_CONFIG_KEY_0: "advice.detachedHead",
-      GIT_CONFIG_VALUE_0: "false",
-      PACKAGE_COMPRESSION: "0",
-      // npm needs its registry, so `npm start` shares this machine's ports.
-      QUORATE_LISTEN_HTTP: "http://127.0.0.1:0",
-      QUORATE_LISTEN_DNS: "127.0.0.1:0",
-    };
-    const shell = new Shell(lab, HERE, environment);
-    expect(await typeStrictly(shell, text)).toBeUndefined();
+    if (text.includes("npm run package")) requireFittingNode(context);
+    const [lab] = openLab(context, workstationTools);
+    expect(await typeOnWorkstation(lab, text)).toBeUndefined();
   });
 }

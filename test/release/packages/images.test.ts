@@ -38,8 +38,7 @@ test("the programs in both images run", async (context) => {
     expect(exec("NODE_DEBUG_NATIVE=COMPILE_CACHE quorate serve --help 2>&1")).toMatch(
       /dist\/serve-\S+ was accepted/,
     );
-    // Only conda-forge builds Node as a shared library.
-    expect(exec("node -p process.config.variables.node_shared")).toBe("true");
+    expect(exec("node --version")).toBe(process.version);
   }
   expect(plain("command -v etcd || echo none")).toBe("none");
   expect(withEtcd("etcd --version; etcdctl version; rclone version")).toMatch(
