@@ -10,6 +10,7 @@ import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { checkNotFounded } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls } from "#node/bootstrap/cluster-checks.ts";
 import { findSrvMembers } from "#node/bootstrap/srv-members.ts";
+import { waitForServerRecords } from "#node/bootstrap/wait-for-server-records.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "./cluster-access.ts";
 
 /** Looks up the SRV records, and returns etcd's settings for its first start, by flag name. @throws RefusedError */
@@ -18,6 +19,7 @@ export async function resolveSrvSettings(
   logger: Logger,
   signal: AbortSignal,
 ): Promise<Readonly<Record<string, string>>> {
+  await waitForServerRecords(config, { names: systemResolver, logger, signal });
   const addresses = new RetryingResolver(systemResolver, logger, signal);
   const cluster = await findSrvMembers(config, "member", { names: systemResolver, addresses, logger });
   await checkAdvertised(cluster, config.name, config.advertisePeerUrls, addresses);

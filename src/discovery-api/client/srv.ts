@@ -61,8 +61,7 @@ export async function resolveSrvCluster(request: SrvRequest, tools: SrvTools): P
   const names = generateNames(request.name);
   const entries: Entry[] = [];
   const failures: string[] = [];
-  for (const [scheme, base] of SERVICES) {
-    const service = request.suffix === "" ? base : `${base}-${request.suffix}`;
+  for (const [scheme, service] of listServices(request.suffix)) {
     const result = await lookUpEntries(scheme, service, request, own, names, tools);
     if (result.failure !== undefined) failures.push(result.failure);
     entries.push(...result.entries);
@@ -80,6 +79,24 @@ export async function resolveSrvCluster(request: SrvRequest, tools: SrvTools): P
     );
   }
   return toInitialCluster(entries, failures, request);
+}
+
+/** Whether either of the two SRV names has a record. A failed lookup counts as none. */
+export async function hasServerRecords(
+  domain: string,
+  suffix: string,
+  names: NameResolver,
+): Promise<boolean> {
+  const lookups = listServices(suffix).map(([, service]) => names.services(formatOwner(service, domain)));
+  return (await Promise.allSettled(lookups)).some(({ status }) => status === "fulfilled");
+}
+
+function listServices(suffix: string): readonly (readonly ["http" | "https", string])[] {
+  return SERVICES.map(([scheme, base]) => [scheme, suffix === "" ? base : `${base}-${suffix}`]);
+}
+
+function formatOwner(service: string, domain: string): string {
+  return `_${service}._tcp.${domain}`;
 }
 
 function toInitialCluster(
@@ -120,7 +137,7 @@ async function lookUpEntries(
   names: Iterator<string, never>,
   { names: resolver, addresses }: SrvTools,
 ): Promise<{ readonly entries: readonly Entry[]; readonly failure: string | undefined }> {
-  const owner = `_${service}._tcp.${request.domain}`;
+  const owner = formatOwner(service, request.domain);
   const describeFailure = (why: string): string => `error querying DNS SRV records for _${service} ${why}`;
   let records: readonly ServiceRecord[];
   try {

@@ -122,7 +122,8 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
   const fallback: Services = new Map();
   const addresses: RRset[] = [];
   for (const { hostName, peers, addresses: own } of servers) {
-    addSrv(services, "_etcd-server", peers, hostName);
+    // etcd takes these records for the whole cluster, so it would found a smaller one from a part of the list.
+    if (cluster.isComplete) addSrv(services, "_etcd-server", peers, hostName);
     if (isName(hostName)) addresses.push(...buildAddressSets(hostName, ttl, own));
   }
   for (const { hostName, hasOwnName, endpoints, isHealthy } of clients) {

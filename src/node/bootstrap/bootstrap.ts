@@ -36,6 +36,7 @@ import type { ClusterClient } from "./cluster-client.ts";
 import { type ClusterSource, toFirstPeers } from "./cluster-source.ts";
 import { joinExisting } from "./join-existing.ts";
 import { findSrvMembers } from "./srv-members.ts";
+import { waitForServerRecords } from "./wait-for-server-records.ts";
 
 export type Bootstrap =
   | {
@@ -74,10 +75,11 @@ const EXTRA_ERRORS = new Set(["cluster_full", "duplicate_id", "refused_by_servic
  * @throws RefusedError with etcd's message and advice, or the abort reason of `signal`.
  */
 export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
-  const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   checkJoinsWithoutToken(config);
   // etcd accepts an empty name in a static list.
   if (config.name !== "" || getDiscoveryToken(config) !== "") checkMemberName(config.name);
+  await waitForServerRecords(config, tools);
+  const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   if (config.initialClusterState === "existing") {
     const cluster = await resolveInitialCluster(config, "member", addresses, tools);
     const newestVersion = getNewestSupportedVersion(config.pinnedVersion);
@@ -125,6 +127,7 @@ export function getRegistrationMark(config: NodeConfig): RegistrationMark {
 
 /** Finds the peers for a proxy's first start. It throws the same errors as `bootstrap`. */
 export async function findProxyPeers(config: NodeConfig, tools: LookupTools): Promise<TokenPeers> {
+  await waitForServerRecords(config, tools);
   const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   if (getDiscoveryToken(config) === "")
     return toFirstPeers(await resolveInitialCluster(config, "proxy", addresses, tools));

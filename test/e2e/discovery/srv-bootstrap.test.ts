@@ -196,6 +196,46 @@ test.for(["node", "join"])(
   },
 );
 
+test.for(selectPrograms("etcd 3.5", "etcd 3.4"))(
+  "while an open token is incomplete, %s exits instead of founding a smaller cluster, and quorate waits",
+  async ([, found], context) => {
+    const [lab, [[[etcd, quorate], latest]]] = openLab(
+      context,
+      withNamespace(requireBoth(requireBoth(found, quorateNode), etcd35)),
+    );
+    const { place, service } = await openSite(lab);
+    const url = await service.newToken(`size=3&domain=${DOMAIN}`);
+    const register = ({ name, address }: (typeof NODES)[number]): Promise<string> => {
+      const value = `value=${name}=http://${address}:${PEER_PORT}`;
+      return service.curl("--fail-with-body", "-XPUT", "-d", value, `${url}/a${name.at(-1)}`);
+    };
+    const start = (program: EtcdBinaries, { name, address: host }: (typeof NODES)[number]): Promise<Member> =>
+      startMember(lab, program, {
+        name,
+        host,
+        advertised: `${name}.${DOMAIN}`,
+        place,
+        clientPort: CLIENT_PORT,
+        peerPort: PEER_PORT,
+        flags: ["--discovery-srv", DOMAIN],
+      });
+    const [first, second, third] = NODES;
+    await register(first);
+    const early = await start(etcd, first);
+    expect(await early.program.waitForExit()).toMatchObject({ code: 1 });
+    expect(early.program.output).toContain("error querying DNS SRV records");
+
+    await register(second);
+    const agent = { ...latest, etcd: QUORATE, command: ["join", "--", latest.etcd] };
+    const waiting = [await start(quorate, second), await start(agent, third)];
+    for (const { program } of waiting) await program.waitForOutput(/token is complete \(2 of 3 registered\)/);
+    await register(third);
+    // etcd 3.4 cannot boot from http records.
+    await waitUntilReady([await start(latest, first), ...waiting]);
+    expect(await listNames(lab, place, "--discovery-srv", DOMAIN)).toEqual(NAMES);
+  },
+);
+
 test("with both http and https SRV records, etcd 3.5 merges them into one member, and quorate rejects them", async (context) => {
   const needed = requireBoth(requireBoth(etcd35, quorateNode), findProgram("dnsmasq"));
   const [lab, [[[etcd, quorate], dnsmasq]]] = openLab(context, withNamespace(needed));

@@ -87,7 +87,7 @@ test("doctor warns a member that boots from the records of a token that expires"
     service.curl("--fail-with-body", "-XPUT", "-d", `value=${VALUES[at]}`, `${expiring}/${at + 1}`);
   await register(0);
   expect(await examineMember(await service.fetchDomain(expiring))).toMatchObject({
-    names_expire: containing("is still waiting for members"),
+    token_incomplete: containing("is still waiting for members (1 of 3 registered)"),
   });
   for (const at of [1, 2]) await register(at);
   expect(await examineMember(await service.fetchDomain(expiring))).toMatchObject({

@@ -36,12 +36,20 @@ export function readFixture({ release, kind }: FixtureName): Fixture {
 
 /**
  * Returns today's answers in the form in which they must equal the recorded ones. Questions that were added after the
- * recording are left out, and a token may live longer than it was promised.
+ * recording are left out, a token may live longer than it was promised, and a waiting token has lost its server records.
  */
 export function selectComparable(today: Answers, recorded: Answers): Answers {
   const isExtended = (question: string): boolean =>
     question.endsWith(": expires") && today[question] === "never";
+  const isWithheld = (question: string): boolean => {
+    const [, name] = /^(.+): SRV _etcd-server/.exec(question) ?? [];
+    const status = today[`${name}: status`];
+    return Array.isArray(status) && status[0] === "waiting" && today[question] === undefined;
+  };
   return Object.fromEntries(
-    Object.keys(recorded).map((question) => [question, (isExtended(question) ? recorded : today)[question]]),
+    Object.keys(recorded).map((question) => [
+      question,
+      (isExtended(question) || isWithheld(question) ? recorded : today)[question],
+    ]),
   );
 }

@@ -109,9 +109,13 @@ test("etcd boots through a validating resolver, and new members arrive by IXFR",
   for (const n of [1, 2]) {
     const value = `value=m${n}=http://10.0.2.${n}:2380`;
     await service.curl("--fail-with-body", "-XPUT", "-d", value, `${open.url}/a${n}?prevExist=false`);
-    await expect.poll(lookUp, { interval: 250 }).toContain(`0 1 2380 a${n}.${open.domain}`);
-    expect(await lookUp()).toMatch(VALIDATED);
+    const lookUpAddress = (): Promise<string> => dig(RESOLVER, `a${n}.${open.domain}`, "A");
+    await expect.poll(lookUpAddress, { interval: 250 }).toContain(`10.0.2.${n}`);
+    expect(await lookUpAddress()).toMatch(VALIDATED);
   }
+  for (const n of [1, 2])
+    await expect.poll(lookUp, { interval: 250 }).toContain(`0 1 2380 a${n}.${open.domain}`);
+  expect(await lookUp()).toMatch(VALIDATED);
   await service.curl("--fail-with-body", "-XDELETE", open.url);
   await expect.poll(() => dig(SIGNER, open.domain, "TXT")).toContain("status: NXDOMAIN");
   expect(service.program.output.slice(mark)).toContain('"type":"ixfr"');

@@ -1,12 +1,19 @@
 /** Finds the reasons why `--discovery-srv` cannot form a cluster. Pure. */
 
+import { parseTokenProgress } from "#discovery-api/client/token-progress.ts";
 import { EXPIRING_TXT } from "#discovery-api/messages/protocol.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
-import { describeExpiringNames, describeUnknownDomain, findTokenDomain, SEE_REPAIR } from "./token-names.ts";
+import {
+  describeExpiringNames,
+  describeIncompleteToken,
+  describeUnknownDomain,
+  findTokenDomain,
+  SEE_REPAIR,
+} from "./token-names.ts";
 import { adviseOnRebinding, assessZone, describeZone, isWithinDomain, type ObservedZone } from "./zone.ts";
 
 export interface SrvRecord {
@@ -83,6 +90,17 @@ export function assessDns(facts: DnsFacts, self: AdvertisedMember | undefined): 
   };
   const zoneFindings = facts.nameServer ? assessReader(facts) : [...assessZone(zone, resolver)];
   const source = zone === undefined ? "" : `; ${describeZone(zone)}`;
+  const progress = parseTokenProgress(facts.texts ?? []);
+  // The TXT record shows that queries reach the service, so the zone is not why the SRV records are missing.
+  if (progress?.isComplete === false)
+    return {
+      name: "dns",
+      seen: domain + source,
+      findings: [
+        ...(facts.nameServer ? zoneFindings : []),
+        describeIncompleteToken(domain, progress.text, facts.reader === "quorate"),
+      ],
+    };
   if (scheme === undefined) {
     const isExplained = zoneFindings.some(({ severity }) => severity === "error");
     return {
@@ -97,15 +115,14 @@ export function assessDns(facts: DnsFacts, self: AdvertisedMember | undefined): 
   const isFiltered = zoneFindings.some(({ code }) => code === "rebinding_protection");
   const forOlder = scheme === "http" ? "; etcd 3.4 needs https records" : "";
   const expires = facts.texts?.includes(EXPIRING_TXT) === true;
-  const isComplete = facts.texts?.includes("sealed=false") !== true;
-  const lifetime = expires && isComplete ? "; these names expire with their token" : "";
+  const lifetime = expires ? "; these names expire with their token" : "";
   return {
     name: "dns",
     seen: `${formatSrvName(scheme, facts)} has ${plural(records.length, "member")}: ${urls.join(", ")}${forOlder}${lifetime}${source}`,
     findings: [
       ...zoneFindings,
       ...mixture,
-      ...(expires && facts.reader !== undefined ? [describeExpiringNames(domain, isComplete)] : []),
+      ...(expires && facts.reader !== undefined ? [describeExpiringNames(domain)] : []),
       ...(isFiltered ? [] : assessTargets(records, facts)),
       ...(self === undefined || mixture.length > 0 || isFiltered
         ? []

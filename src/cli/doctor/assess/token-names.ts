@@ -2,6 +2,7 @@
  * Findings about the DNS names that a discovery service generates for a token. Members that boot with `--discovery-srv`
  * keep these names as their peer URLs for life, while the names last only as long as the token. Pure.
  */
+import { INCOMPLETE_TOKEN_ADVICE } from "#discovery-api/client/token-progress.ts";
 import { HASHED_LABEL_PREFIX } from "#discovery-api/messages/protocol.ts";
 import { error, type Finding, warning } from "../finding.ts";
 import { getUrlHost } from "../hosts.ts";
@@ -21,14 +22,17 @@ export function hasTokenName(url: string): boolean {
   return findTokenDomain(getUrlHost(url)) !== undefined;
 }
 
+/** Explains why a token has no server records yet. @param isWaitedFor Whether the examined program waits for them. */
+export function describeIncompleteToken(domain: string, progress: string, isWaitedFor: boolean): Finding {
+  return (isWaitedFor ? warning : error)(
+    "token_incomplete",
+    `${domain} belongs to a token that is still waiting for members (${progress}), and no member can boot from DNS until all have registered`,
+    INCOMPLETE_TOKEN_ADVICE,
+  );
+}
+
 /** Warns a member or proxy that boots from the records of a token that expires. */
-export function describeExpiringNames(domain: string, isComplete: boolean): Finding {
-  if (!isComplete)
-    return warning(
-      "names_expire",
-      `${domain} belongs to a token that is still waiting for members, and expires if they do not register`,
-      "for a cluster that boots from DNS, create the token with --member NAME=URL for each member",
-    );
+export function describeExpiringNames(domain: string): Finding {
   return warning(
     "names_expire",
     `${domain} belongs to a token that expires, and members that booted from it cannot find each other after that`,

@@ -1,6 +1,7 @@
 /** Looks up a domain's members, both with this machine's resolver and at the domain's name servers. */
 
 import type { Resolver } from "node:dns/promises";
+import { parseTokenProgress } from "#discovery-api/client/token-progress.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { listSearchSuffixes } from "#lib/go/search-list.ts";
 import { describeLookupFailure } from "#lib/resolver.ts";
@@ -34,7 +35,7 @@ export async function queryDns(
     }),
   ]);
   const targets = [https, http].flatMap(getSrvRecords).map(({ target }) => target);
-  const isToken = texts.flat().some((text) => text.startsWith("sealed="));
+  const isToken = parseTokenProgress(texts.flat()) !== undefined;
   const hosts = [...new Set([...targets, ...ownHosts])];
   const addresses = await Promise.all(hosts.map(async (host) => [host, await resolveHost(host)] as const));
   const short = targets.filter((target) => !target.includes("."));
@@ -65,6 +66,9 @@ async function completeDomain(given: DnsQuestion, resolver: Resolver): Promise<D
       SCHEMES.map((each) => querySrv(resolver, formatSrvName(each, question))),
     );
     if (answers.some(({ type }) => type === "records")) return question;
+    // An incomplete token has no server records yet.
+    const texts = await resolver.resolveTxt(question.domain).catch(() => []);
+    if (parseTokenProgress(texts.flat()) !== undefined) return question;
   }
   return given;
 }

@@ -4,6 +4,7 @@ import { html } from "hono/html";
 import {
   type FoundingCluster,
   getExpiry,
+  isComplete,
   listRegisteredVoters,
   type TokenCluster,
   type TokenMember,
@@ -197,7 +198,11 @@ ${copyable(command, "Copy the doctor command")}
 export function renderDnsRecords(view: ClusterPageData): Markup | undefined {
   const { domain, records } = view;
   const services = records.flatMap((set) => (set.type === "SRV" ? [set] : []));
-  const origin = domain === undefined ? undefined : copyable(domain, "Copy the DNS domain");
+  const pending = isComplete(view.cluster)
+    ? ""
+    : html`<p class="hint">The <code>_etcd-server</code> records appear when all members have registered.</p>`;
+  const origin =
+    domain === undefined ? undefined : html`${copyable(domain, "Copy the DNS domain")}${pending}`;
   if (services.length === 0) return origin;
   // Short names come first, which puts a cluster's own domain before its generated names.
   services.sort((a, b) => a.name.length - b.name.length);

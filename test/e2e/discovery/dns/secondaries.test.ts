@@ -1,6 +1,6 @@
 /** Real secondaries transfer our zones, and pick up a registration or an edit after a NOTIFY. */
 import { describe, expect, test, vi } from "vitest";
-import { type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
+import { type Found, findProgram, previousNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -110,7 +110,8 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     await register(service, discovery, 0);
     await secondary.program.waitForOutput(kind.notified(TOKENS), beforeFirst);
     await catchUp(TOKENS, beforeFirst);
-    expect(await queryDns(lab, digBinary, at, "SRV", srv)).toHaveLength(1);
+    expect(await queryDns(lab, digBinary, at, "SRV", `_etcd-client._tcp.${domain}`)).toHaveLength(1);
+    expect(await queryDns(lab, digBinary, at, "SRV", srv)).toEqual([]);
 
     await service.restart("SIGKILL");
     const beforeSecond = secondary.program.mark();
@@ -148,6 +149,35 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     );
     expect(await queryRecords(at)).toEqual(records);
     expect(secondary.program.output).not.toMatch(/REFUSED|NOTAUTH|FORMERR|SERVFAIL|malformed/);
+  });
+
+  test("gets the records of another version, although no token has changed", async (context) => {
+    const [lab, [[binary, digBinary], previous]] = openLab(context, requireBoth(needed, previousNode));
+    const port = await getFreePort();
+    const options = {
+      port: await getFreePort(),
+      dns: `127.0.0.1:${await getFreePort()}`,
+      flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-name-server-address=127.0.0.1", "--follow=off"],
+    };
+    let service = await Quorate.start(lab, { ...options, binary: previous.etcd });
+    const incomplete = await service.newToken("size=2");
+    await register(service, incomplete, 0);
+    const srv = `_etcd-server._tcp.${await service.fetchDomain(incomplete)}`;
+    const secondary = kind.start(lab, binary, port, service.dns);
+    const expectSameRecords = async (): Promise<void> => {
+      const serial = await querySerial(lab, digBinary, service, TOKENS);
+      await secondary.waitForOutput(kind.serves(TOKENS, serial));
+      const expected = await queryDns(lab, digBinary, service.dns, "SRV", srv);
+      await expect.poll(() => queryDns(lab, digBinary, `127.0.0.1:${port}`, "SRV", srv)).toEqual(expected);
+    };
+    await expectSameRecords();
+    await service.program.stop();
+    service = await Quorate.start(lab, options);
+    expect(await queryDns(lab, digBinary, service.dns, "SRV", srv)).toEqual([]);
+    await expectSameRecords();
+    await service.program.stop();
+    service = await Quorate.start(lab, { ...options, binary: previous.etcd });
+    await expectSameRecords();
   });
 
   test("accepts a zone with hostile tokens", async (context) => {

@@ -24,6 +24,20 @@ test("the TXT record says that the names expire, unless the token is permanent",
   expect(readTxt(undefined)).toEqual([["size=1", "registered=0", "sealed=false"]]);
 });
 
+test.for(["open", "signed"] as const)(
+  "an incomplete %s token has its members' addresses, but no server records under any name",
+  (kind) => {
+    const listNames = (size: number): string[] => {
+      const published = toPublishedCluster(buildCluster(size, ["a=https://10.0.0.1:2380"]));
+      return buildClusterRecords({ ...published, kind, settings: { srvName: "blue" } }, site)
+        .map(({ name }) => name.replace(/\..*/, ""))
+        .filter((label) => /^(_etcd-server|a1$)/.test(label));
+    };
+    expect(listNames(2)).toEqual(["a1"]);
+    expect(listNames(1)).toEqual(["_etcd-server-ssl", "_etcd-server-ssl-blue", "a1"]);
+  },
+);
+
 test.each([
   ["127.0.0.1:11380 127.0.0.1:12380", undefined, [11379, 12379]],
   ["127.0.0.1:11380 127.0.0.1:12380", 4001, [4001, 4001]],
@@ -69,10 +83,11 @@ describe("a cluster's records, for any registrations,", () => {
         const names = buildClusterRecords(toPublishedCluster(given), { ...site, labels: style }).flatMap(
           (set) => (set.type === "SRV" ? [set.name.split(".")[0]] : []),
         );
+        const servers = (name: string): string[] => (given.sealedIndex === undefined ? [] : [name]);
         expect([
           [],
-          ["_etcd-server", "_etcd-client", "_etcd", "_etcdv3"],
-          ["_etcd-server-ssl", "_etcd-client-ssl", "_etcd", "_etcdv3"],
+          [...servers("_etcd-server"), "_etcd-client", "_etcd", "_etcdv3"],
+          [...servers("_etcd-server-ssl"), "_etcd-client-ssl", "_etcd", "_etcdv3"],
         ]).toContainEqual(names);
       }),
       { numRuns: 2000 },

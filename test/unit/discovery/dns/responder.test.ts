@@ -14,6 +14,7 @@ const TOKEN = "11112222333344445555666677778888";
 const ZONE = "discovery.internal";
 const UDP = "udp" as const;
 const TCP = "tcp" as const;
+const CLIENTS = `_etcd-client._tcp.${getTokenDomain(TOKEN)}`;
 const SERVERS = `_etcd-server._tcp.${getTokenDomain(TOKEN)}`;
 
 function setUp(options: Partial<ResponderOptions> = {}): { discovery: FakeDiscovery; responder: Responder } {
@@ -53,9 +54,11 @@ describe("an answer is never stale", () => {
     const { discovery, responder } = setUp();
     discovery.create(TOKEN, { size: 40 });
     for (let i = 0; i < 40; i++) {
-      expect(countAnswers(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toBe(i);
+      expect(countAnswers(await ask(responder, { name: CLIENTS, type: "SRV" }, TCP))).toBe(i);
+      expect(countAnswers(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toBe(0);
       discovery.register(TOKEN, `m${i}=http://10.0.0.${i}:2380`);
     }
+    expect(countAnswers(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toBe(40);
     discovery.delete(TOKEN);
     expect(formatReply(await ask(responder, { name: SERVERS, type: "SRV" }))).toMatch(/^NXDOMAIN/);
     discovery.create(TOKEN, { size: 1 });
@@ -64,7 +67,7 @@ describe("an answer is never stale", () => {
 
   test("after a registration that happens while the answer is being computed", async () => {
     const { discovery, responder } = setUp();
-    discovery.create(TOKEN, { size: 2 });
+    discovery.create(TOKEN, { size: 1 });
     let open = (): void => {};
     discovery.gate = new Promise((resolve) => {
       open = resolve;

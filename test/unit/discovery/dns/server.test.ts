@@ -76,7 +76,7 @@ test("an answer reflects every registration that the registry has announced", as
   const token = "f".repeat(32);
   registry.create(token, { size: 100 });
   const client = udp(at);
-  const query = encodeQuery(`_etcd-server._tcp.${getTokenDomain(token)}`, "SRV");
+  const query = encodeQuery(`_etcd-client._tcp.${getTokenDomain(token)}`, "SRV");
   // Four members fit in 512 bytes.
   for (let i = 1; i <= 4; i++) {
     registry.register(token, `m${i}=http://10.0.2.${i}:2380`);

@@ -9,6 +9,7 @@ function failing(times: number, code = "ENOTFOUND"): NameResolver & { asked: num
   const resolver = {
     asked: 0,
     services: () => Promise.resolve([]),
+    texts: () => Promise.resolve([]),
     addresses: () => {
       resolver.asked++;
       return resolver.asked <= times

@@ -17,7 +17,7 @@ export function createRecordingLogger(): { readonly logger: Logger; readonly lin
   return { logger: createLogger("debug", (line) => lines.push(JSON.parse(line) as Line)), lines };
 }
 
-function dnsError(code: string): Error {
+export function dnsError(code: string): Error {
   return Object.assign(new Error(`query failed ${code}`), { code });
 }
 
@@ -39,6 +39,7 @@ export function fakeResolver(
         }),
       );
     },
+    texts: () => Promise.reject(dnsError("ENODATA")),
     addresses(host) {
       if (/^[\d.]+$|:/.test(host)) return Promise.resolve([host]);
       const found = hosts[host];

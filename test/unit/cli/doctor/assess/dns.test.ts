@@ -123,3 +123,26 @@ test("doctor also names the exception from rebinding protection if it cannot ask
     { code: "target_without_address", fix: expect.stringContaining("`rebind-domain-ok=/example.com/`") },
   ]);
 });
+
+test.for([
+  ["etcd", "error"],
+  [undefined, "error"],
+  ["quorate", "warning"],
+] as const)(
+  "for the reader %s, an incomplete token is the one %s, and the zone is not blamed",
+  ([reader, severity]) => {
+    const domain = `dns${"0".repeat(32)}.discovery.example.com`;
+    const texts = ["size=3", "registered=1", "sealed=false", "expires=true"];
+    const facts = {
+      ...FACTS,
+      domain,
+      reader,
+      texts,
+      answers: { http: NONE, https: NONE },
+      zone: zoneWith([]),
+    };
+    expect(assessDns(facts, undefined).findings).toMatchObject([
+      { code: "token_incomplete", severity, what: expect.stringContaining("1 of 3 registered") },
+    ]);
+  },
+);
