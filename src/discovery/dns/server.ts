@@ -245,7 +245,7 @@ export class DnsServer {
         const domain = (after ?? before)?.settings.domain ?? "";
         notify(responder.zones.filter((zone) => zone.holdsTokens || isWithin(domain, zone.name)));
       },
-      { onReset: () => notify(responder.zones) },
+      { onReset: () => notify(responder.zones), onIndexRaised: () => notify(responder.zones) },
     );
     this.#stopNotifying = () => {
       unsubscribe();

@@ -18,6 +18,8 @@ export type ChangeListener = (change: ClusterChange, index: number) => void;
 export interface SyncListeners {
   /** Changes may have been missed, so everything that was read earlier must be read again. */
   readonly onReset?: () => void;
+  /** The index has grown although no token has changed, as when a front end starts that may build other DNS records. */
+  readonly onIndexRaised?: () => void;
 }
 
 interface Subscriber extends SyncListeners {
@@ -45,6 +47,10 @@ export class ChangeListeners {
 
   notifyReset(): void {
     this.#notify(({ onReset }) => onReset?.());
+  }
+
+  notifyIndexRaised(): void {
+    this.#notify(({ onIndexRaised }) => onIndexRaised?.());
   }
 
   #notify(call: (subscriber: Subscriber) => void): void {

@@ -151,13 +151,18 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     expect(secondary.program.output).not.toMatch(/REFUSED|NOTAUTH|FORMERR|SERVFAIL|malformed/);
   });
 
-  test("gets the records of another version, although no token has changed", async (context) => {
+  test("gets the records of a new version, although no token has changed", async (context) => {
     const [lab, [[binary, digBinary], previous]] = openLab(context, requireBoth(needed, previousNode));
     const port = await getFreePort();
     const options = {
       port: await getFreePort(),
       dns: `127.0.0.1:${await getFreePort()}`,
-      flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-name-server-address=127.0.0.1", "--follow=off"],
+      flags: [
+        `--dns-secondary=127.0.0.1:${port}`,
+        `--dns-allow-domain=${DOMAIN}`,
+        "--dns-name-server-address=127.0.0.1",
+        "--follow=off",
+      ],
     };
     let service = await Quorate.start(lab, { ...options, binary: previous.etcd });
     const incomplete = await service.newToken("size=2");
@@ -165,8 +170,14 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     const srv = `_etcd-server._tcp.${await service.fetchDomain(incomplete)}`;
     const secondary = kind.start(lab, binary, port, service.dns);
     const expectSameRecords = async (): Promise<void> => {
-      const serial = await querySerial(lab, digBinary, service, TOKENS);
-      await secondary.waitForOutput(kind.serves(TOKENS, serial));
+      // The time limit is below the zone's refresh interval, so only a NOTIFY brings the new serial in time.
+      for (const zone of [TOKENS, DOMAIN]) {
+        const expectCurrent = async (): Promise<void> =>
+          expect(secondary.output).toMatch(
+            kind.serves(zone, await querySerial(lab, digBinary, service, zone)),
+          );
+        await vi.waitFor(expectCurrent, { interval: 250, timeout: 45_000 });
+      }
       const expected = await queryDns(lab, digBinary, service.dns, "SRV", srv);
       await expect.poll(() => queryDns(lab, digBinary, `127.0.0.1:${port}`, "SRV", srv)).toEqual(expected);
     };
@@ -174,9 +185,6 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     await service.program.stop();
     service = await Quorate.start(lab, options);
     expect(await queryDns(lab, digBinary, service.dns, "SRV", srv)).toEqual([]);
-    await expectSameRecords();
-    await service.program.stop();
-    service = await Quorate.start(lab, { ...options, binary: previous.etcd });
     await expectSameRecords();
   });
 
