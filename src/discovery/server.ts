@@ -160,6 +160,7 @@ export async function startServing(
         "listen-dns": dnsAddresses,
         "dns-zones": dns === undefined ? [] : options.dnsZones,
         registry: store.location,
+        "admin-key-file": access.adminKeys && options.access.adminKeyFile,
         "memory-limit": formatBinarySize(options.memory.limitBytes),
         "memory-budget": formatBinarySize(options.memory.budgetBytes),
         try: buildFirstCommand(options, http.addresses[0] ?? "").command,

@@ -23,7 +23,9 @@ export function createServiceWording(options: ServeOptions, link?: SignInLink): 
     const { name, id: _id, protocol: _protocol, role, registered, size, ...rest } = fields;
     const count = `${formatFieldValue(registered)} of ${formatFieldValue(size)}`;
     switch (msg) {
+      // The banner has both.
       case MSG.servingDns:
+      case MSG.adminKeyGenerated:
         return "hidden";
       case "report refused" satisfies RefusalEvent:
         // Members that start together report at the same moment, and the slower ones simply repeat their reports.
@@ -68,6 +70,7 @@ function buildBanner(options: ServeOptions, fields: LogFields, listening: string
   const list = (name: string): string => formatFieldValue(fields[name]).replaceAll(",", ", ");
   const { url, command, isWildcard } = buildFirstCommand(options, listening);
   const { publicUrl, listenDns, etcd, data, access } = options;
+  const keyFile = fields["admin-key-file"] === undefined ? "" : formatFieldValue(fields["admin-key-file"]);
   const rows = [
     [
       "HTTP",
@@ -75,7 +78,8 @@ function buildBanner(options: ServeOptions, fields: LogFields, listening: string
     ],
     ["DNS", listenDns.length === 0 ? "off" : `${list("listen-dns")}, zone ${list("dns-zones")}`],
     ["Data", etcd === undefined ? data : formatFieldValue(fields["registry"])],
-    ["Console", link === undefined ? describeConsole(options, url) : listening + link.path],
+    ["Console", link === undefined ? describeConsole(options, url, keyFile) : listening + link.path],
+    ...(link === undefined || keyFile === "" ? [] : [["Key", `${keyFile}, for \`quorate token\``]]),
     ["Docs", `${url}/docs/`],
   ];
   const lines = [
@@ -95,7 +99,7 @@ function buildBanner(options: ServeOptions, fields: LogFields, listening: string
 }
 
 /** Says how to reach the console without a sign-in link. */
-function describeConsole({ access }: ServeOptions, url: string): string {
-  if (access.adminKeyFile === undefined) return `off; ${url}/admin shows how to turn it on with --admin-key`;
-  return `${url}/admin, with ${access.generatesAdminKey ? "the" : "a"} key in ${access.adminKeyFile}`;
+function describeConsole({ access }: ServeOptions, url: string, keyFile: string): string {
+  if (keyFile === "") return `off; ${url}/admin shows how to turn it on with --admin-key`;
+  return `${url}/admin, with ${access.generatesAdminKey ? "the" : "a"} key in ${keyFile}`;
 }

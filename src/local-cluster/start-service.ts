@@ -8,7 +8,7 @@ import { PortClaims } from "./ports.ts";
 import { createStoppable, type Stoppable } from "./stoppable.ts";
 
 export interface ServiceOptions {
-  /** The directory for the registry, which is kept. By default, the data is temporary. */
+  /** The directory for the registry and the generated `admin.key`, which is kept. By default, the data is temporary. */
   readonly dataDir?: string | undefined;
   /** The HTTP port on 127.0.0.1. The default, 0, takes a free one. Set it if discovery URLs must survive a restart. */
   readonly port?: number | undefined;

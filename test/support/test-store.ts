@@ -23,7 +23,12 @@ export function selectByStore<T>(values: Readonly<Record<typeof STORE, T>>): T {
 export function getStoreFlags(folder: string): string[] {
   return selectByStore({
     sqlite: [`--data-dir=${folder}`],
-    etcd: ["--store=etcd", `--store-endpoints=${ENDPOINT}`, `--store-prefix=${folder}/`],
+    etcd: [
+      `--data-dir=${folder}`,
+      "--store=etcd",
+      `--store-endpoints=${ENDPOINT}`,
+      `--store-prefix=${folder}/`,
+    ],
   });
 }
 

@@ -7,7 +7,7 @@ export const KEYS = {
   newKey: "a key from --new-key, if the service has that flag",
   ownerKey:
     "the token's owner key or an admin key, if the token has an owner key or the service has --require-owner-key",
-  adminKey: "a key from --admin-key",
+  adminKey: "an admin key",
 };
 
 export const PAGES_NOTE = `These paths are not part of the API: ${Object.entries(PAGES)

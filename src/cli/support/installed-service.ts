@@ -99,11 +99,14 @@ export class InstalledService {
 
   /** Returns the first admin key. Send it only to `address()`. @throws UsageError if there is no key. */
   readAdminKey(): string {
-    const file = this.readOptions().access.adminKeyFile;
-    const [first] = file === undefined ? [] : parseKeys(file, read(resolveUnitPath(file)));
+    const { adminKeyFile: file, generatesAdminKey } = this.readOptions().access;
+    const [first] = parseKeys(file, read(resolveUnitPath(file), generatesAdminKey ? "" : undefined));
     if (first !== undefined) return first.key;
+    const step = existsSync(resolveUnitPath(file))
+      ? `add one to ${file}`
+      : `restart it, so that it generates ${file}, or set QUORATE_ADMIN_KEY in ${this.#unit.settings}`;
     throw new UsageError("the service on this machine has no admin key", {
-      advice: `add one to ${file ?? `a file, and set QUORATE_ADMIN_KEY in ${this.#unit.settings}`} (see \`quorate docs host/keys\`)`,
+      advice: `${step} (see \`quorate docs host/keys\`)`,
     });
   }
 }

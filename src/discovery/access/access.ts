@@ -1,24 +1,18 @@
 /** Decides which clients may create, delete and administer tokens. Members need no key, because etcd cannot send one. */
 
 import { timingSafeEqual } from "node:crypto";
-import { existsSync } from "node:fs";
 import { LRUCache } from "lru-cache";
-import { customAlphabet } from "nanoid";
 import type { Logger } from "pino";
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
-import { writePrivateFile } from "#net/pki/key-files.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { RetryLaterError, rejectRequest } from "../rules/rejection.ts";
 import type { Caller } from "../rules/requests.ts";
-import { hashKey, KeyFile, type KeySet, parseKeyField } from "./key-file.ts";
+import { type AdminKeyOptions, OWN_KEY_ONLY, openAdminKeys } from "./admin-keys.ts";
+import { generateKey, hashKey, KeyFile, type KeySet, parseKeyField } from "./key-file.ts";
 
-export interface AccessOptions {
+export interface AccessOptions extends AdminKeyOptions {
   /** Without this file, anybody may create tokens. */
   readonly newKeyFile?: string | undefined;
-  /** Without this file, the admin API is off. */
-  readonly adminKeyFile?: string | undefined;
-  /** Creates `adminKeyFile` with one key if the file is missing. */
-  readonly generatesAdminKey?: boolean;
   readonly requireOwnerKey?: boolean;
 }
 
@@ -42,12 +36,6 @@ export interface OwnerKey {
 export const ASK_FOR_OWNER_KEY = "ask the operator to run `quorate token issue-key`";
 export const SEND_KEY = "send it as `Authorization: Bearer KEY`";
 
-/**
- * Keys have 192 random bits, so they can be stored without a slow hash. Their length also distinguishes an owner key
- * from a token.
- */
-const generateKey = customAlphabet("0123456789abcdef", 48);
-
 const WRONG_ADMIN_KEYS = { burst: 5, perSecond: 1 / 12, clientsMax: 10_000 };
 /**
  * The most session cookies to remember. The least recently used cookie is forgotten, and its next use counts as a new
@@ -59,6 +47,8 @@ export class Access {
   readonly newKeys: KeyFile | undefined;
   readonly #requiresOwnerKey: boolean;
   readonly adminKeys: KeyFile | undefined;
+  /** Ends the advice for a wrong admin key. It is empty, unless the key may be another front end's. */
+  readonly wrongAdminKeyHint: string;
   readonly #events: KeyEvents;
   readonly #wrongAdminKeys = new ClientBuckets(WRONG_ADMIN_KEYS);
   /**
@@ -72,17 +62,11 @@ export class Access {
   });
 
   /** @throws EnvironmentError if a key file is unreadable or invalid. */
-  constructor(
-    { newKeyFile, adminKeyFile, generatesAdminKey = false, requireOwnerKey = false }: AccessOptions,
-    logger: Logger,
-    events: KeyEvents,
-  ) {
-    if (generatesAdminKey && adminKeyFile !== undefined && !existsSync(adminKeyFile)) {
-      writePrivateFile(adminKeyFile, `admin ${generateKey()}\n`);
-      logger.info({ file: adminKeyFile }, "generated an admin key");
-    }
+  constructor(options: AccessOptions, logger: Logger, events: KeyEvents) {
+    const { newKeyFile, generatesAdminKey, sharesRegistry, requireOwnerKey = false } = options;
     this.newKeys = newKeyFile === undefined ? undefined : new KeyFile(newKeyFile, logger);
-    this.adminKeys = adminKeyFile === undefined ? undefined : new KeyFile(adminKeyFile, logger);
+    this.adminKeys = openAdminKeys(options, logger);
+    this.wrongAdminKeyHint = generatesAdminKey && sharesRegistry ? `; ${OWN_KEY_ONLY}` : "";
     this.#requiresOwnerKey = requireOwnerKey;
     this.#events = events;
   }
@@ -110,13 +94,15 @@ export class Access {
   authenticateAdmin(credentials: RequestCredentials): Caller {
     if (this.adminKeys === undefined)
       rejectRequest("admin_disabled", "the admin API is disabled", {
-        advice: "start the service with --admin-key FILE, where each line of FILE is NAME KEY",
+        advice:
+          "the service's log says why it has no admin key; correct that, or start it with --admin-key FILE, where each line of FILE is NAME KEY",
       });
     return this.#authenticate(
       this.#findAdminName(credentials),
       credentials,
       "this request needs an admin key",
       SEND_KEY,
+      this.wrongAdminKeyHint,
     );
   }
 
@@ -218,12 +204,13 @@ export class Access {
     { from, key }: RequestCredentials,
     need: string,
     advice: string,
+    wrongKeyHint = "",
   ): Caller {
     if (keyName !== undefined) return { from, keyName };
     const reason = need + describeWrongKey(key);
     this.#events.keyRejected({ from }, reason);
     return rejectRequest("key_required", reason, {
-      advice: `ask the operator for one${key === undefined ? `, and ${advice}` : ""}`,
+      advice: `ask the operator for one${key === undefined ? `, and ${advice}` : wrongKeyHint}`,
     });
   }
 }

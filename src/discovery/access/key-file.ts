@@ -1,6 +1,7 @@
 /** A file of named keys, with `NAME KEY` on each line. Errors never quote a line, because any word could be a key. */
 
 import { hash, timingSafeEqual } from "node:crypto";
+import { customAlphabet } from "nanoid";
 import type { Logger } from "pino";
 import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
 import { decodeText } from "#lib/files/decode-text.ts";
@@ -12,6 +13,12 @@ import { isGuessable } from "../rules/guessable-key.ts";
 const KEYS_MAX = 1000;
 /** The length of 128 bits as hex digits. */
 const STRONG_LENGTH_MIN = 32;
+
+/**
+ * Keys have 192 random bits, so they can be stored without a slow hash. Their length also distinguishes an owner key
+ * from a token.
+ */
+export const generateKey = customAlphabet("0123456789abcdef", 48);
 
 interface NamedKey {
   readonly name: string;

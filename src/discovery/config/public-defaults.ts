@@ -3,9 +3,6 @@ import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
 import { joinHostPort } from "#lib/host-port.ts";
 
-/** The file inside `--data-dir` that holds the generated admin key, as `admin KEY`. */
-export const ADMIN_KEY_FILE = "admin.key";
-
 /** Returns the values by flag name, as a user would type them. */
 export function buildPublicDefaults(host: string): Readonly<Record<string, string>> {
   const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);

@@ -38,13 +38,16 @@ import {
   parseSecondary,
 } from "./flag-values.ts";
 import { planMemory } from "./memory-plan.ts";
-import { ADMIN_KEY_FILE, buildPublicDefaults } from "./public-defaults.ts";
+import { buildPublicDefaults } from "./public-defaults.ts";
 import { readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
 
 const HOUR_MS = 3_600_000;
 
 /** The registry's file name inside `--data-dir`. */
 export const REGISTRY_FILE = "registry.db";
+
+/** The file inside `--data-dir` that holds the generated admin key, as `admin KEY`. */
+export const ADMIN_KEY_FILE = "admin.key";
 
 /** Only tests have a reason to set these flags, so `--help` does not list them. */
 const HIDDEN_FLAGS = {
@@ -55,8 +58,8 @@ export const SERVE_FLAGS = {
   "Public service": {
     public: {
       ...text(
-        "serve the internet under this name, with ports 443, 80 and 53, a certificate through ACME, safe limits and an " +
-          "admin key. It only changes defaults; see `quorate docs reference/limits`",
+        "serve the internet under this name, with ports 443, 80 and 53, a certificate through ACME and safe " +
+          "limits. It only changes defaults; see `quorate docs reference/limits`",
         "",
         "HOST",
       ),
@@ -143,7 +146,7 @@ export const SERVE_FLAGS = {
       ),
     ),
     "admin-key": text(
-      "keys for the console at /admin and `quorate token`, in the format of --new-key",
+      "keys for the console at /admin and `quorate token`, in the format of --new-key. Without this flag, the service generates admin.key in --data-dir",
       "",
       "FILE",
     ),
@@ -155,7 +158,9 @@ export const SERVE_FLAGS = {
     ),
   },
   Registry: {
-    "data-dir": withEmptyVariableRejected(text("directory for the registry", "./quorate-data", "DIR")),
+    "data-dir": withEmptyVariableRejected(
+      text("directory for the registry and the generated admin key", "./quorate-data", "DIR"),
+    ),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "storage-limit": integer(
       "maximum size of the registry in MiB; 0 means half of the free disk space or of etcd's quota, up to 4096",
@@ -270,7 +275,7 @@ export function readServeOptions(argv: readonly string[], environment: Environme
   if (acmeFlag !== undefined && !usesAcme)
     throw new UsageError(`--${acmeFlag} needs --public and an https:// address, without --cert-file`);
   const binding = parseAccountBinding(values, environment);
-  const generatesAdminKey = publicHost !== undefined && !given.has("admin-key");
+  const generatesAdminKey = values.adminKey === "";
   return {
     /** The flags that the operator has set, also through variables. */
     typed: new Set([...given].filter((name) => !defaulted.includes(name))),
@@ -306,8 +311,11 @@ export function readServeOptions(argv: readonly string[], environment: Environme
           },
     access: {
       newKeyFile: values.newKey || undefined,
-      adminKeyFile: generatesAdminKey ? join(values.dataDir, ADMIN_KEY_FILE) : values.adminKey || undefined,
+      adminKeyFile: generatesAdminKey ? join(values.dataDir, ADMIN_KEY_FILE) : values.adminKey,
       generatesAdminKey,
+      // The operator of a public service needs the key against abuse.
+      mayLackAdminKey: generatesAdminKey && publicHost === undefined,
+      sharesRegistry: values.store === "etcd",
       requireOwnerKey: values.requireOwnerKey,
     },
     data: values.dataDir,

@@ -37,7 +37,7 @@ export function describeFrontEnd(options: ServeOptions): FrontEnd {
     name: `${hostname()} (${joinHostPort(host, port)})`,
     access: {
       "new-key": access.newKeyFile === undefined ? "unset" : "set",
-      "admin-key": access.adminKeyFile === undefined ? "unset" : "set",
+      "admin-key": access.generatesAdminKey ? "unset" : "set",
       "require-owner-key": access.requireOwnerKey,
       "private-metrics": options.privateMetrics,
       "client-cert-auth": tls?.trustedCaFile !== undefined,

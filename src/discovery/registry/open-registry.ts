@@ -78,11 +78,11 @@ export async function openRegistry(
 
 /**
  * Unpacks the keys from a backup that was restored as the registry file. Call this before anything generates new keys.
- * @returns whether the registry exists without the admin key that `--public` generates.
+ * @returns whether a public service has a registry, but not the admin key that it would have generated.
  */
-export function restoreKeys({ etcd, data, access }: ServeOptions, logger: Logger): boolean {
+export function restoreKeys({ etcd, data, access, publicHost }: ServeOptions, logger: Logger): boolean {
   const registry = join(data, REGISTRY_FILE);
   if (etcd !== undefined || !existsSync(registry)) return false;
   for (const change of unpackServiceFiles(registry)) logger.warn(change);
-  return access.generatesAdminKey && !existsSync(access.adminKeyFile ?? "");
+  return publicHost !== undefined && access.generatesAdminKey && !existsSync(access.adminKeyFile);
 }

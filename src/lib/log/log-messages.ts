@@ -54,6 +54,7 @@ export const MSG = {
   servingPeers: "serving peer traffic",
   servingSecurely: "serving client traffic securely",
   signalReceived: "received signal; shutting down",
+  adminKeyGenerated: "generated an admin key",
   signedIn: "signed in to the console",
   simpleTokenUnsigned: "simple token is not cryptographically signed",
   srvLookup: "get cluster for etcd-server SRV",

@@ -91,7 +91,7 @@ test("on a terminal, a service, a member and a proxy each log only a few lines",
   // How often the service sees a change depends on when it looks.
   const lines = (await service.interrupt()).filter((line) => !line.startsWith("cluster observed"));
   expect(lines.join("\n")).toMatch(
-    /^quorate \S+ is ready.*\n\n {2}HTTP .*\n {2}DNS .*, zone discovery.internal\n {2}Data .*\n {2}Console .*\/admin\/sign-in\?code=\w{48}\n {2}Docs [^]*\ntoken created .*\nmember a registered \(1 of 2\) .*\nmember b registered \(2 of 2\) .*\ntoken complete .*\nproxy c registered \(2 members, 1 proxy\) .*\nstopping.*\nstopped$/,
+    /^quorate \S+ is ready.*\n\n {2}HTTP .*\n {2}DNS .*, zone discovery.internal\n {2}Data .*\n {2}Console .*\/admin\/sign-in\?code=\w{48}\n {2}Key .*admin\.key.*\n {2}Docs [^]*\ntoken created .*\nmember a registered \(1 of 2\) .*\nmember b registered \(2 of 2\) .*\ntoken complete .*\nproxy c registered \(2 members, 1 proxy\) .*\nstopping.*\nstopped$/,
   );
 });
 

@@ -21,6 +21,6 @@ test("etcd is told why a restored token takes no founder, and boots from one tha
   expect((await service.status(used)).members).toEqual([]);
 
   const data = join(lab.dir, "registry-restored");
-  await lab.ok(QUORATE, ["registry", "reopen", unused, `--data-dir=${data}`, ...getStoreFlags(data)]);
+  await lab.ok(QUORATE, ["registry", "reopen", unused, ...getStoreFlags(data)]);
   await waitUntilReady([await start("first", unused)]);
 });

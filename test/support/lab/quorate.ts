@@ -84,8 +84,7 @@ export class Quorate {
   async backUp(): Promise<string> {
     const file = join(this.#lab.dir, "backup.db");
     const data = join(this.#lab.dir, this.#registry);
-    const source = selectByStore({ sqlite: [`--data-dir=${data}`], etcd: getStoreFlags(data) });
-    await this.#lab.ok(QUORATE, ["registry", "backup", ...source, file]);
+    await this.#lab.ok(QUORATE, ["registry", "backup", ...getStoreFlags(data), file]);
     return file;
   }
 

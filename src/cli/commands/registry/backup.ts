@@ -61,8 +61,8 @@ Usage: quorate registry backup [--data-dir DIR] FILE | --to DIR|URL
 Backs up the registry of the packaged service on this machine, which can keep running. To back up
 another service, give its --data-dir, and its --store flags if it has any.
 
-The backup replaces FILE. Keep it secret, because it holds every token, along with the admin key,
-ACME account key and certificate that --public keeps in the data directory.
+The backup replaces FILE. Keep it secret, because it holds every token, along with the generated
+admin key, and the ACME account key and certificate of --public.
 
 With --to, the backup goes to a directory, a bucket or a remote of rclone instead. To encrypt it,
 put a secret of 64 hex digits in --secret-file. That secret is only optional for a directory.

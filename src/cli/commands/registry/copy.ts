@@ -3,7 +3,7 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { defineCommand, printNote } from "#cli/support/command.ts";
-import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
+import { ADMIN_KEY_FILE, REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import {
   buildEtcdStoreOptions,
   parsePrefix,
@@ -96,12 +96,18 @@ export const copy = defineCommand({
       });
     if ("file" in target && keysTo !== "") throw new UsageError("--keys-to needs an etcd cluster in --to");
     const files = "file" in source ? readPackedFiles(source.file) : [];
-    if (!("file" in target) && files.length > 0 && keysTo === "")
+    const dropsFiles = !("file" in target) && files.length > 0 && keysTo === "";
+    // Every front end generates an admin key, so a restore can do without the backup's.
+    if (dropsFiles && files.some(({ path }) => path !== ADMIN_KEY_FILE))
       throw new UsageError(`${from} also holds the service's keys, which are not kept in etcd`, {
         advice: "set --keys-to to the service's data directory",
       });
     const pauses = !reopen && (live || ("file" in source && isBackup(source.file)));
-    const changes: string[] = [];
+    const changes = dropsFiles
+      ? [
+          "the admin key in the backup was not restored, because --keys-to is not set; each front end keeps its own",
+        ]
+      : [];
     const line = new ProgressLine(await openLiveLines(process.stderr));
     const { inventory, wasConverted } = await copyBetween(
       source,

@@ -17,7 +17,8 @@ export function createAdminClient(values: ServiceValues, given: ReadonlySet<stri
   const installed = values.accessKeyFile === "" ? findInstalledService(given) : findReadableService(given);
   if (values.accessKeyFile === "" && installed === undefined)
     throw new UsageError("missing --access-key-file", {
-      advice: "it needs a key from the service's --admin-key file",
+      advice:
+        "set it to admin.key in the service's data directory, such as quorate-data/admin.key, or to a file with a key from its --admin-key",
     });
   return createServiceClient(values, installed, true);
 }

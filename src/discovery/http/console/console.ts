@@ -54,11 +54,11 @@ const PAGE_TOKENS = 25;
 const OVERVIEW_TOKENS = 5;
 const EXTEND_FORM = defineFromFlags({ by: EXTENSION, from: TIME });
 
-/** Creates the console. Without `--admin-key` or a sign-in link, every path gets a 403 with instructions. */
+/** Creates the console. Without an admin key or a sign-in link, every path gets a 403 with instructions. */
 export function createConsole(services: HttpServices): App {
   const { access, discovery, logger, options, urls } = services;
   const app = new Hono<HttpEnv>({ getPath: (request) => parseUrlPath(request.url) });
-  const keys = access.adminKeys ?? services.signInLink;
+  const keys = services.signInLink ?? access.adminKeys;
   if (keys === undefined)
     return app.all("*", (c) => serveConsolePage(c, renderDisabledPage(getRootPath(c)), { status: 403 }));
 

@@ -50,7 +50,7 @@ function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
     } catch (error) {
       if (error instanceof RetryLaterError) return serveRetryLater(c, place, error);
       if (!hasCode(error, "key_required")) throw error;
-      const reason = "this is not an admin key; copy one line of the key file";
+      const reason = `this is not an admin key; copy one line of the key file${access.wrongAdminKeyHint}`;
       return serveConsolePage(c, renderConsoleSignInPage(getRootPath(c), place, reason), {
         status: 401,
       });
@@ -80,7 +80,7 @@ function requireDirectRequest({ clients }: HttpServices): HttpMiddleware {
   return (c, next) => {
     return clients.isLocal(c) && isLoopbackHost(new URL(c.req.url).hostname)
       ? next()
-      : serveConsolePage(c, renderDisabledPage(getRootPath(c)), { status: 403 });
+      : serveConsolePage(c, renderSignInLinkPage(), { status: 403 });
   };
 }
 
@@ -272,7 +272,7 @@ function renderSignInLinkPage(): PageContent {
   const title = "Admin console";
   return {
     title,
-    main: html`<div class="card narrow"><h1>${title}</h1><p>To sign in, open the link in the terminal that runs the service. If you open it in another tab, reload this page afterwards to continue where you were.</p><p class="hint">Each link works once. The service then prints the next one, so use the last link that you see.</p></div>`,
+    main: html`<div class="card narrow"><h1>${title}</h1><p>To sign in, open the link in the terminal that runs the service. If you open it in another tab, reload this page afterwards to continue where you were.</p><p class="hint">Each link works once. The service then prints the next one, so use the last link that you see. To sign in with a key instead, such as through a proxy, start the service with <code>--admin-key</code>.</p></div>`,
   };
 }
 
@@ -280,7 +280,7 @@ export function renderDisabledPage(root: string): PageContent {
   const title = "The console needs an admin key";
   return {
     title,
-    main: html`${verdict("neutral", title, "This service has none, so nobody can sign in.")}
+    main: html`${verdict("neutral", title, "This service could not generate one, so nobody can sign in. Its log says why.")}
 <section><h2>1. Create a key file on the server</h2>${copyable('(umask 077; echo "ops $(head -c 24 /dev/urandom | base64)" > admin.keys)', "Copy the command that creates a key file")}</section>
 <section><h2>2. Restart the service with the file</h2><p>Add <code>--admin-key admin.keys</code> to its flags, and reload this page. For the packaged service, follow <a href="${root}docs/host/keys#create-keys">Create keys</a>.</p></section>`,
   };

@@ -5,7 +5,7 @@
 import { closeSync, existsSync, globSync, openSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type Database from "better-sqlite3";
-import { ADMIN_KEY_FILE } from "#discovery/config/public-defaults.ts";
+import { ADMIN_KEY_FILE } from "#discovery/config/serve-flags.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { writePrivateFile } from "#net/pki/key-files.ts";
 import { readForeignPkiFile } from "#net/pki/reloading.ts";

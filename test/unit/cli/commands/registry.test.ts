@@ -222,3 +222,13 @@ test.for([
   ]);
   expect(stderr).toContain("it has a view, a trigger or a virtual table");
 });
+
+test("a backup with only an admin key goes into etcd without --keys-to, and says that the key did not", async () => {
+  const [data, store] = [createTemporaryFolder(), await startStore()];
+  const backup = join(createTemporaryFolder(), "backup.db");
+  await serveOnce(data);
+  await runHere(["registry", "backup", `--data-dir=${data}`, backup]);
+  const { stdout, stderr } = await runHere(["registry", "copy", `--from=${backup}`, `--to=${store.url}`]);
+  expect(stdout).toContain("Registry copied and verified");
+  expect(stderr).toContain("the admin key in the backup was not restored");
+});

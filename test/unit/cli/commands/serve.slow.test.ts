@@ -243,7 +243,7 @@ if (STORE === "sqlite")
     const kept = new URL(await (await fetch(`${first.url}/new?size=1`)).text()).pathname;
     expect(await quorate(["registry", "backup", "--data-dir", data, saved])).toMatchObject({
       code: 0,
-      stdout: `Registry saved at ${saved}: 1 token, 0 members\n`,
+      stdout: `Registry saved at ${saved}: 1 token, 0 members, 1 private key file\n`,
     });
     const lost = new URL(await (await fetch(`${first.url}/new?size=1`)).text()).pathname;
     first.child.kill("SIGKILL");

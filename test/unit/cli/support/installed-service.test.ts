@@ -49,7 +49,7 @@ test.for([
 });
 
 test("the generated admin key is found in the configured data directory", () => {
-  const settings = "QUORATE_PUBLIC=a.example\nQUORATE_DATA_DIR=@DIR@/other";
+  const settings = "QUORATE_DATA_DIR=@DIR@/other";
   const { folder, installed } = install(settings, { "other/admin.key": `admin ${KEY}\n` });
   expect([installed.readDataDir(), installed.readAdminKey()]).toEqual([join(folder, "other"), KEY]);
 });

@@ -180,7 +180,7 @@ test("each event is logged once, without secrets", async () => {
   expect(logged.join("")).not.toMatch(/secret|hidden-name|[0-9a-f]{32}/i);
 });
 
-test("the admin API needs an admin key, and is off by default", async () => {
+test("the admin API needs an admin key, and is off without a key file", async () => {
   for (const kind of ["none", "team", "owner"] as const) {
     // An address may send only a few wrong keys.
     const { create, status } = await open();

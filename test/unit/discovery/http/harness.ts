@@ -147,7 +147,11 @@ function toServeOptions({ access, allowedDomains = [], ...others }: HarnessOptio
   return {
     ...defaults,
     ...others,
-    access: { ...defaults.access, ...access },
+    access: {
+      ...defaults.access,
+      ...access,
+      adminKeyFile: access?.adminKeyFile ?? defaults.access.adminKeyFile,
+    },
     dnsAllowedDomains: allowedDomains,
   };
 }

@@ -15,10 +15,9 @@
   value: etcd
 - name: QUORATE_STORE_ENDPOINTS
   value: {{ join "," . | quote }}
-{{- else }}
+{{- end }}
 - name: QUORATE_DATA_DIR
   value: /var/lib/quorate/discovery
-{{- end }}
 {{- if $discovery.store.existingSecret }}
 - name: QUORATE_STORE_CACERT
   value: /etc/quorate/store/ca.pem

@@ -70,10 +70,15 @@ test("the terminal shows the link at the start, and the next one after each sign
 });
 
 test.for([
-  ["--listen-http=http://0.0.0.0:1", "Console  off; http://127.0.0.1:1/admin shows how"],
-  ["--admin-key=admin.keys", "Console  http://127.0.0.1:1/admin, with a key in admin.keys"],
-] as const)("with %s, the banner has no link, but says how to reach the console", ([flag, row]) => {
+  [
+    "--listen-http=http://0.0.0.0:1",
+    "admin.key",
+    "Console  http://127.0.0.1:1/admin, with the key in admin.key",
+  ],
+  ["--data-dir=/read-only", undefined, "Console  off; http://127.0.0.1:1/admin shows how"],
+  ["--admin-key=admin.keys", "admin.keys", "Console  http://127.0.0.1:1/admin, with a key in admin.keys"],
+] as const)("with %s, the banner has no link, but says how to reach the console", ([flag, file, row]) => {
   const wording = createServiceWording(readOptions(flag));
-  const fields = { "listen-http": ["http://0.0.0.0:1"] };
+  const fields = { "listen-http": ["http://0.0.0.0:1"], "admin-key-file": file };
   expect(JSON.stringify(wording(MSG.serviceReady, fields, { level: "info", caller: "" }))).toContain(row);
 });
