@@ -83,7 +83,12 @@ const FLAGS = {
     ),
     skip: list("Leave out these subjects, such as v3/keys", { placeholder: "SUBJECT", each: subject }),
     rows: text("Only the rows of v3 and breadth whose title matches, such as 'txn.*3 nodes'", "", "REGEXP"),
-    scale: integer("Size of the large inputs of breadth, in percent", 100, 1, 1000),
+    scale: integer(
+      "Size of the large inputs of breadth, and number of clusters of follow, in percent",
+      100,
+      1,
+      1000,
+    ),
     clusters: integer("Clusters in the larger DNS zone", 300, 2, 60_000),
     keys: integer("Keys of the v3 keyspace that is restarted", 1_000_000, 1000, 10_000_000),
     megabytes: integer("Size of the data in the Kubernetes-like load", 2000, 20, 6000),

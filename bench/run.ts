@@ -12,7 +12,7 @@ export interface Run {
   readonly rounds: number;
   /** Selects the rows of the subjects `v3` and `breadth` by their titles. */
   readonly rows: RegExp;
-  /** The size of the large inputs of `breadth`, where 1 is the full size. */
+  /** The size of the large inputs of `breadth` and `follow`, where 1 is the full size. */
   readonly scale: number;
   /** Clusters in the DNS zone. */
   readonly clusters: number;

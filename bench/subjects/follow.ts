@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 import { runInParallel } from "../keep-alive-client.ts";
-import { findFreePort, readCpuSeconds, readWrittenBytes } from "../processes.ts";
+import { readCpuSeconds, readWrittenBytes } from "../processes.ts";
 import type { Report, Row } from "../report.ts";
 import { createResolver } from "../resolver.ts";
 import { printProgress, type Run } from "../run.ts";
@@ -15,8 +15,8 @@ import { MEMBERS } from "../zone.ts";
 const LIVE_CLUSTERS = 1000;
 const DEAD_TOKENS_MAX = 100_000;
 const MISBEHAVING_CLUSTERS = 1000;
-/** This many live clusters get each kind of change. */
-const CHANGED_CLUSTERS = 100;
+/** One in this many live clusters gets each kind of change. */
+const CHANGE_STEP = 10;
 const REST_MS = 60_000;
 const POLL_MS = 500;
 const WAIT_MS_MAX = 180_000;
@@ -27,28 +27,29 @@ export async function measureFollowing(run: Run): Promise<Report> {
     "--follow": "private",
     "--memory-limit": "512",
   });
-  const port = await findFreePort();
-  const fakes = new FakeMembers(port);
+  const fakes = await FakeMembers.open();
+  const scale = (count: number): number => Math.ceil(count * run.scale);
   try {
-    const live = await runInParallel(LIVE_CLUSTERS, (client) => fakes.boot(client, service.url));
-    const rows = [await measure(service, live, `${LIVE_CLUSTERS} live clusters`)];
+    const live = await runInParallel(scale(LIVE_CLUSTERS), (client) => fakes.boot(client, service.url));
+    const rows = [await measure(service, live, `${live.length} live clusters`)];
 
     const deadTokens = Math.min(run.tokens, DEAD_TOKENS_MAX);
     await runInParallel(deadTokens, async (client) => {
       const url = await client.createToken(service.url);
       for (let at = 0; at < MEMBERS; at++)
-        await client.registerAt(url, at, `http://127.2.0.${1 + at}:${port}`);
+        await client.registerAt(url, at, `http://127.2.0.${1 + at}:${fakes.peerPort}`);
     });
     rows.push(await measure(service, live, `and ${deadTokens} dead tokens`));
 
     // In half of these clusters one member misbehaves, and in the others all do.
     const kinds = Object.values(MISBEHAVIOURS);
-    await runInParallel(MISBEHAVING_CLUSTERS, async (client, n) => {
+    const misbehaving = scale(MISBEHAVING_CLUSTERS);
+    await runInParallel(misbehaving, async (client, n) => {
       const { misbehaviours } = await fakes.boot(client, service.url);
-      const count = n < MISBEHAVING_CLUSTERS / 2 ? 1 : MEMBERS;
+      const count = n < misbehaving / 2 ? 1 : MEMBERS;
       for (let at = 0; at < count; at++) misbehaviours.set(at, kinds[n % kinds.length] ?? MISBEHAVIOURS.hang);
     });
-    rows.push(await measure(service, live, `and ${MISBEHAVING_CLUSTERS} that misbehave`));
+    rows.push(await measure(service, live, `and ${misbehaving} that misbehave`));
     return { comparisons: [], tables: [{ title: "Following, --store sqlite", rows }], missing: [] };
   } finally {
     fakes.close();
@@ -84,15 +85,15 @@ async function measure(service: Quorate, live: readonly PublishedCluster[], load
   await delay(REST_MS);
   const writtenBefore = readWritten();
   const cpuBefore = readCpuSeconds(service.pids);
+  for (const cluster of live) cluster.statusCalls = 0;
   await delay(REST_MS);
+  const statusCalls = live.reduce((sum, cluster) => sum + cluster.statusCalls, 0);
   const cpuSeconds = readCpuSeconds(service.pids) - cpuBefore;
   const writtenAfter = readWritten();
 
-  const step = live.length / CHANGED_CLUSTERS;
-  const moved = live.filter((_, at) => at % step === 0);
-  const halted = live.filter((_, at) => at % step === 1);
-  for (const cluster of moved)
-    cluster.members = cluster.members.map((it) => ({ ...it, clientUrls: it.clientUrls.map(toNextPort) }));
+  const moved = live.filter((_, at) => at % CHANGE_STEP === 0);
+  const halted = live.filter((_, at) => at % CHANGE_STEP === 1);
+  await Promise.all(moved.map((cluster) => cluster.moveClientPorts()));
   for (const { misbehaviours } of halted) misbehaviours.set(0, MISBEHAVIOURS.hang);
   const [movedSeconds, haltedSeconds] = await Promise.all([timeRecords(moved), timeRecords(halted)]);
   for (const { misbehaviours } of halted) misbehaviours.clear();
@@ -100,6 +101,7 @@ async function measure(service: Quorate, live: readonly PublishedCluster[], load
     load,
     "new list in DNS, s": movedSeconds,
     "silent member out, s": haltedSeconds,
+    "Status calls/s": statusCalls / (REST_MS / 1000),
     "% of a core": (cpuSeconds / (REST_MS / 1000)) * 100,
     // The service stores the time twice a minute.
     "KiB written at rest": writtenAfter - writtenBefore,
@@ -108,8 +110,4 @@ async function measure(service: Quorate, live: readonly PublishedCluster[], load
   };
   printProgress(`  following: ${JSON.stringify(row)}`);
   return row;
-}
-
-function toNextPort(url: string): string {
-  return url.replace(/\d+$/, (port) => String(Number(port) + 1));
 }

@@ -2,7 +2,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { runInParallel } from "#bench/keep-alive-client.ts";
 import { checkAtLeast, checkEqual } from "#bench/load/check.ts";
-import { findFreePort } from "#bench/processes.ts";
 import { createResolver } from "#bench/resolver.ts";
 import type { Checkout } from "#bench/servers/checkout.ts";
 import { type FakeCluster, FakeMembers } from "#bench/servers/fake-members.ts";
@@ -21,7 +20,7 @@ const POLL_MS = 250;
 const POLLS_MAX = 160;
 
 export async function compareFollowing(group: Group): Promise<void> {
-  const fakes = new FakeMembers(await findFreePort());
+  const fakes = await FakeMembers.open();
   const rows = [...new Set([1, group.scale(CLUSTERS)])].map((clusters) => ({
     title: `following ${plural(clusters, "cluster")}`,
     contenders: [
