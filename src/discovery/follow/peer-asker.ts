@@ -136,6 +136,7 @@ export function isAllowed(permit: Permit, url: string): boolean {
 
 /** The certificate is not verified, because the service sends no secret, and clients verify the members themselves. */
 function getTlsOptions(): { secureContext: SecureContext; rejectUnauthorized: boolean } {
-  secureContext ??= loadNodeTls().createSecureContext({ ca: [] });
+  // OpenSSL's default, a post-quantum key exchange, more than doubles the cost of a handshake.
+  secureContext ??= loadNodeTls().createSecureContext({ ca: [], ecdhCurve: "X25519:P-256:P-384:P-521" });
   return { secureContext, rejectUnauthorized: false };
 }
