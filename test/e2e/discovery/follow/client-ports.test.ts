@@ -30,6 +30,8 @@ const LOOKS = 50;
 /** The counters of Raft entries and of failed requests. */
 const COSTS =
   /^(?:grpc_server_handled_total\{(?!.*"OK")|etcd_server_proposals_(?:committed|failed)_total|etcd_server_health_failures|etcd_http_failed).* [^0]\S*$/gm;
+/** A member logs this on a busy machine, whether or not anybody looks. */
+const SLOW_MACHINE = /^.*failed to send out heartbeat on time.*\n/gm;
 
 interface Watched extends Member {
   readonly metricsUrl: string;
@@ -89,7 +91,7 @@ async function expectFreeLooks(member: Watched): Promise<ClientAnswer> {
     expect((await asker.askClientPort(member.clientUrl, first.type === "health")).type).toBe(first.type);
   }
   expect((await readMetrics(member)).match(COSTS)).toEqual(costs);
-  expect(member.program.output.slice(mark)).toBe("");
+  expect(member.program.output.slice(mark).replaceAll(SLOW_MACHINE, "")).toBe("");
   return first;
 }
 
