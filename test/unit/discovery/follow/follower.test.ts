@@ -124,3 +124,11 @@ test("one of two front ends looks, and both give the same records", async () => 
       )
       .toBe("4001,4002,4003");
 });
+
+test("a front end that starts on a store in etcd finds a cluster whose token nobody reads there", async () => {
+  const store = await startStore();
+  const blind = await startService(["--follow=off", ...store.flags]);
+  const url = await foundCluster(blind.url, await startFakeCluster(1));
+  await startService([FOLLOW_LOOPBACK, ...store.flags]);
+  expect((await waitUntilSeen(url)).observed?.source).toBe("service");
+});
