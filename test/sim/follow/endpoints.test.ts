@@ -31,6 +31,11 @@ describe.for(["open", "dns"] as const)("%s token", (kind) => {
     expect([token.clients, resolveTls(token)]).toEqual([[], FOUNDERS]);
   });
 
+  test("takes the scheme from the client URL if client-port names another port", async () => {
+    const token = await bootSeen({ kind, peerScheme: "https", settings: { clientPort: 4001 } });
+    expect([token.clients, resolveTls(token)]).toEqual([at(4001, 1, 2, 3), []]);
+  });
+
   test("keeps the peer hosts on a separate client network, until client-host=advertised", async () => {
     const token = await bootSeen({ kind, describe: (n) => ({ clientUrls: [`http://10.0.1.${n}:4001`] }) });
     const servers = token.resolve("_etcd-server");

@@ -42,14 +42,16 @@ export class Lan {
   /** Whether the peers demand a client certificate. */
   isLocked = false;
   readonly #peerPort: number;
+  readonly #peerScheme: string;
   #lastId = 0n;
 
-  constructor(peerPort = 2380) {
+  constructor(peerPort = 2380, peerScheme = "http") {
+    this.#peerScheme = peerScheme;
     this.#peerPort = peerPort;
   }
 
   getPeerUrl(n: number): string {
-    return `http://${getNodeAddress(n)}:${this.#peerPort}`;
+    return `${this.#peerScheme}://${getNodeAddress(n)}:${this.#peerPort}`;
   }
 
   /** Starts a new cluster, and wipes what these machines ran. */

@@ -26,6 +26,7 @@ export interface Boot {
   readonly kind?: "open" | "dns";
   readonly size?: number;
   readonly peerPort?: number;
+  readonly peerScheme?: "http" | "https";
   readonly settings?: CreateRequest["settings"];
   readonly describe?: (n: number) => Partial<Member>;
 }
@@ -46,8 +47,8 @@ export class WatchedToken {
   readonly #claimedIds = new Set<string>();
   #memory: LookMemory | undefined;
 
-  constructor({ kind = "open", size = 3, peerPort, settings, describe }: Boot = {}) {
-    const lan = new Lan(peerPort);
+  constructor({ kind = "open", size = 3, peerPort, peerScheme, settings, describe }: Boot = {}) {
+    const lan = new Lan(peerPort, peerScheme);
     const machines = Array.from({ length: size }, (_, at) => at + 1);
     const getId = (n: number) =>
       computeDiscoveryMemberId([lan.getPeerUrl(n)], `${make.BASE_URL}/${make.TOKEN}`);

@@ -209,8 +209,9 @@ function listObservedEndpoints(
       (clientPort === undefined
         ? (urls.find((url) => url.scheme === (clientScheme ?? peer.scheme)) ?? urls[0])
         : undefined);
-    if (best === undefined)
-      return assume(cluster, needsTls ? { ...peer, scheme: "https" } : peer, guessPort) ?? [];
-    return { ...peer, port: best.port, scheme: clientScheme ?? best.scheme };
+    if (best !== undefined) return { ...peer, port: best.port, scheme: clientScheme ?? best.scheme };
+    // `client-port` only replaces the port of a client URL, and not its scheme.
+    const advertisedScheme = (own.find((url) => url.scheme === peer.scheme) ?? own[0] ?? peer).scheme;
+    return assume(cluster, { ...peer, scheme: needsTls ? "https" : advertisedScheme }, guessPort) ?? [];
   });
 }
