@@ -126,6 +126,19 @@ describe("an open token", () => {
     expect(token.clients).toEqual([]);
   });
 
+  test("does not adopt a fresh cluster when that gets users, and so hides its Status", async () => {
+    const token = await bootSeen({});
+    const fresh = token.lan.found([1, 2, 3]);
+    await token.pass(10);
+    token.lan.stop(1, 2, 3);
+    await token.pass(60);
+    token.restartService();
+    fresh.hasUsers = true;
+    token.lan.start(1, 2, 3);
+    await token.pass(60);
+    expect(token.shown).toMatchObject({ clients: [], warnings: [CONFIRM] });
+  });
+
   test("does not adopt a cluster that has a member at another address", async () => {
     const token = await bootSeen({});
     token.lan.restore([1, 2, 4]);

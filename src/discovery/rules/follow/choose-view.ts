@@ -111,13 +111,16 @@ function findKinship(
   return hasMajority(known, answers) ? "successor" : "neighbour";
 }
 
-/** Decides whether the token follows a candidate. If in doubt, it does not, and its owner can confirm the cluster. */
+/**
+ * Decides whether the token follows a candidate. If in doubt, it does not, and its owner can confirm the cluster.
+ * A `fresh` one is rejected because its Status has shown no trace of a restore.
+ */
 export function judgeCandidate(
   cluster: Followed,
   { clusterId, kinship }: Candidate,
   { isClaimed, clients, now }: Look,
-): "followed" | "superseded" | "rejected" {
-  const { state, seenAt } = cluster.observation ?? {};
+): "followed" | "superseded" | "rejected" | "fresh" {
+  const { state, seenAt, freshId } = cluster.observation ?? {};
   if (kinship === undefined || kinship === "own") return "followed";
   if (kinship === "neighbour") return "rejected";
   // CI founds one cluster after another on the same machines, under the same names. That is no restore.
@@ -128,11 +131,10 @@ export function judgeCandidate(
   // cluster can have more revisions than entries.
   const answers = [...(clients?.values() ?? [])];
   const statuses = answers.filter((it) => it.type === "status").filter((it) => it.clusterId === clusterId);
-  const isRestored =
-    statuses.length > 0
-      ? statuses.some(({ revision, raftIndex }) => revision > raftIndex)
-      : now - seenAt <= RESTORE_MS && !answers.some(({ type }) => type === "mute");
-  return isRestored ? "followed" : "rejected";
+  if (statuses.length > 0) return statuses.some((it) => it.revision > it.raftIndex) ? "followed" : "fresh";
+  // A new cluster often gets its users a moment after its start, and then no longer shows its Status.
+  if (clusterId === freshId) return "fresh";
+  return now - seenAt <= RESTORE_MS && !answers.some(({ type }) => type === "mute") ? "followed" : "rejected";
 }
 
 function usesOwnDomain(cluster: Followed, answer: RunningPeer): boolean {

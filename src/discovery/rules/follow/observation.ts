@@ -68,6 +68,8 @@ export const OBSERVATION = v.object({
   adoptedAt: v.optional(TIME),
   /** The ID of another cluster that answers in the place of ours. The owner may confirm that it is a restore. */
   offeredId: v.optional(v.string()),
+  /** The ID of the last such cluster whose Status showed no trace of a restore. It stays while that cluster is silent. */
+  freshId: v.optional(v.string()),
   /** The ID that the owner has confirmed, until a look has found that cluster. */
   confirmedId: v.optional(v.string()),
   /** When a majority last answered. While the state is `seen`, it can be an hour behind. */

@@ -79,6 +79,7 @@ export function observe(cluster: Followed, look: Look, last = NO_MEMORY): Observ
     const counts = isImmediate(finding) || (isSettled && isLong(memory.silentSince.get(url)));
     conditions.set(url, counts ? applyFinding(before, finding) : before);
   }
+  const isRejected = verdict === "rejected" || verdict === "fresh";
   const next: Observation = {
     ...old,
     ...describeCluster(reading, look),
@@ -87,7 +88,8 @@ export function observe(cluster: Followed, look: Look, last = NO_MEMORY): Observ
     isSynced,
     ...(state !== "seen" && { leaderId: undefined }),
     adoptedAt: view && isAdoption(cluster, view, candidate, look) ? now : old.adoptedAt,
-    offeredId: verdict === "rejected" && old.seenAt !== undefined ? candidate?.clusterId : undefined,
+    offeredId: isRejected && old.seenAt !== undefined ? candidate?.clusterId : undefined,
+    freshId: verdict === "fresh" ? candidate?.clusterId : view ? undefined : old.freshId,
     confirmedId: view ? undefined : old.confirmedId,
     seenAt: view ? now : (state !== old.state && memory.seenAt) || old.seenAt,
     lostAt: state !== "silent" ? undefined : old.state === "silent" ? old.lostAt : now,
@@ -183,7 +185,7 @@ function keepIfSame(stored: Observation | undefined, next: Observation): Observa
 /** The fields whose change is worth a write. Naming them also fixes their order, which a store may have changed. */
 const NOTABLE_FIELDS =
   `state isSynced clusterId unlistedCount unlistedVoterCount reached down foreign absent failing
-  scheme port leaderId alarms member type adoptedAt offeredId confirmedId
+  scheme port leaderId alarms member type adoptedAt offeredId freshId confirmedId
   members id name peerUrls clientUrls isLearner version presentPort aliasUrls endpoints hasAddressName`.split(
     /\s+/,
   );
