@@ -1,201 +1,171 @@
-/**
- * Runs one seed of a token that follows its cluster through replacements, restores, strangers and partitions. After every
- * look it checks that the server records and their host names are as they were, and that nobody has left without evidence.
- */
-import { listKnownMembers } from "#discovery/rules/follow/known-members.ts";
-import type { Observation } from "#discovery/rules/follow/observation.ts";
-import { SILENCE_MS } from "#discovery/rules/follow/observe.ts";
-import { hasStartedOver, listVoters } from "#etcd-api/peers/choose-cluster.ts";
+/** Runs one seed of a token that follows its cluster: first with faults, and then without them until it is at rest. */
 import { formatId } from "#etcd-api/proto/member-id.ts";
-import { isMajority } from "#lib/quorum.ts";
-import { getNodeAddress, NOW } from "#test/unit/discovery/support/make.ts";
 import { type SimFailure, type SimResult, toFailure } from "../result.ts";
 import { Violation } from "../violation.ts";
-import { type FollowState, FollowWorld, MACHINES } from "./world.ts";
+import { CHECKERS, type Problem } from "./checkers.ts";
+import { Resolver } from "./clients.ts";
+import type { FollowState } from "./coverage.ts";
+import { serves } from "./etcd.ts";
+import { Evidence } from "./evidence.ts";
+import { Faults } from "./faults.ts";
+import { acceptLookalike, helpToken, repairCluster, updateList } from "./owner.ts";
+import { World } from "./world.ts";
 
-const FAULTY_LOOKS = 120;
+const STEP_MS = 10_000;
+const FAULTY_STEPS = 100;
+/** Long enough for every problem to be noticed. */
+const CALM_STEPS = 15;
+/** Unless a cluster answers, the queries of its clients only bring a look once a minute. */
+const PAUSE_MS = 60_000;
 
 /** @param keptLines How many of the last events to keep as text. */
-export async function runFollowSeed(seed: number, keptLines = 0): Promise<SimResult<FollowState>> {
-  const world = new FollowWorld(seed, keptLines);
-  const checks = new Checks(world);
-  const { trace, faults, states } = world;
+export async function runFollowSeed(
+  seed: number,
+  keptLines = 0,
+  checkers = CHECKERS,
+): Promise<SimResult<FollowState>> {
+  const world = new World(seed, keptLines);
+  const faults = new Faults(world);
+  const run = new Run(world, checkers);
   let failure: SimFailure | undefined;
-  let isStranded = false;
+  // The cache of names reads this clock.
+  performance.now = () => world.time.now;
   try {
-    for (let looks = 0; looks < FAULTY_LOOKS; looks++) {
-      world.injectFaults();
-      await checks.passOneLook();
-    }
-    world.heal();
-    isStranded = !canBeFound(world);
-    if (!isStranded) await checks.comeToRest();
+    await run.suffer(faults);
+    await run.comeToRest(faults);
   } catch (error) {
     failure = toFailure(error);
+  } finally {
+    Reflect.deleteProperty(performance, "now");
   }
-  const { steps, text: hash, lines } = trace;
-  return {
-    seed,
-    steps,
-    hash,
-    failure,
-    faults: faults.counts,
-    states: states.counts,
-    restTicks: 0,
-    isStranded,
-    lines,
-  };
+  const { steps, text: hash, lines } = world.trace;
+  const counts = { faults: faults.counts.counts, states: world.states.counts };
+  return { seed, steps, hash, failure, ...counts, restTicks: 0, lines };
 }
 
-function check(isTrue: boolean, checker: string, message: string): void {
-  if (!isTrue) throw new Violation(checker, message);
+/** Since when a problem has lasted, and since when without an excuse. */
+interface Lasting {
+  readonly since: number;
+  readonly unexcusedSince: number;
+  readonly mayPause: boolean;
 }
 
-/** A cluster that has moved away while the service could not see it needs `token sync`. So does a superseded token. */
-function canBeFound({ token, own }: FollowWorld): boolean {
-  const known = listKnownMembers(token.cluster);
-  const voters = known.filter(({ isVoter }) => isVoter);
-  // A lone founder that has lost two voters at once looks as if it had been reinstalled.
-  if (token.state === "superseded" || hasStartedOver(own, voters.length)) return false;
-  const urls = listVoters(own).flatMap(({ peerUrls }) => peerUrls);
-  const countStaying = (members: typeof known) =>
-    members.filter(({ addresses }) => urls.includes(addresses.join())).length;
-  const hasMajority = (members: typeof known) => isMajority(countStaying(members), members.length);
-  if (token.cluster.kind === "dns") return hasMajority(voters) && hasMajority(known);
-  return token.cluster.observation?.clusterId === formatId(own.clusterId)
-    ? countStaying(voters) > 0
-    : hasMajority(voters);
-}
+class Run {
+  readonly #world: World;
+  readonly #evidence: Evidence;
+  readonly #checks: readonly (readonly [string, () => Iterable<Problem>])[];
+  #lasting = new Map<string, Lasting>();
+  #next = new Map<string, Lasting>();
+  #shown = "";
 
-class Checks {
-  readonly #world: FollowWorld;
-  readonly #servers: string;
-  /** When each machine last answered a look for the token's cluster. */
-  readonly #answeredAt = new Map<number, number>();
-
-  constructor(world: FollowWorld) {
+  constructor(world: World, checkers: typeof CHECKERS) {
     this.#world = world;
-    this.#servers = this.#describeServers();
+    this.#evidence = new Evidence(world);
+    this.#checks = Object.entries(checkers).map(([name, create]) => [name, create(world, this.#evidence)]);
   }
 
-  async passOneLook(): Promise<void> {
-    const { token, trace, states } = this.#world;
-    const before = this.#listPublished();
-    const earlier = token.cluster.observation;
-    await token.pass(10);
-    const after = this.#listPublished();
-    const { observation } = token.cluster;
-    trace.event(
-      token.now - NOW,
-      0,
-      after.length,
-      token.writes,
-      () => `look: ${token.state}, clients get ${after.join()}; ${JSON.stringify(token.conditions)}`,
-    );
+  async suffer(faults: Faults): Promise<void> {
+    const world = this.#world;
+    for (let step = 0; step < FAULTY_STEPS; step++) {
+      world.machines.settle();
+      faults.inject();
+      world.machines.settle();
+      if (world.random.chance(60)) repairCluster(world);
+      if (world.random.chance(100)) updateList(world);
+      if (world.random.chance(80)) helpToken(world, this.#evidence);
+      await this.#step();
+    }
+  }
 
-    check(
-      this.#describeServers() === this.#servers,
-      "servers-stay",
-      "a server record or its host name has changed",
-    );
-    for (const n of MACHINES) this.#checkMachine(n, before.includes(n), after.includes(n), earlier);
-    if (earlier?.clusterId !== undefined && observation?.clusterId !== earlier.clusterId)
+  /** Once nothing is hidden any more, no excuse holds: the token is healthy, and is no longer written. */
+  async comeToRest(faults: Faults): Promise<void> {
+    const world = this.#world;
+    const { machines, service, network } = world;
+    faults.end();
+    for (const process of machines.processes.values()) {
+      if (process.cluster !== world.own) machines.processes.delete(process.machine);
+      process.peerDemandsCertificate = false;
+    }
+    machines.settle();
+    repairCluster(world);
+    updateList(world);
+    // After a day, the service asks every port and name again.
+    world.idleMs += 24 * 3_600_000;
+    service.isRunning = false;
+    await this.#step();
+    service.isRunning = true;
+    network.failedAt.clear();
+    for (let step = 0; step < CALM_STEPS; step++) {
+      helpToken(world, this.#evidence);
+      await this.#step();
+    }
+    const { state } = service.status;
+    if (state !== "healthy")
+      throw new Violation("comes-to-rest", `the token is ${state}, although all members serve`);
+    const { writes } = service;
+    for (let step = 0; step < 3; step++) await this.#step();
+    if (service.writes > writes)
+      throw new Violation("comes-to-rest", "the token was written, although nothing changed");
+  }
+
+  async #step(): Promise<void> {
+    const world = this.#world;
+    const { time, service } = world;
+    if (world.idleMs > 0) await time.pass(world.idleMs);
+    world.idleMs = 0;
+    const startedAt = time.now;
+    const { writes, status } = service;
+    acceptLookalike(world, this.#evidence);
+    const hasLooked = await time.run(service.lookIfDue());
+    acceptLookalike(world, this.#evidence);
+    if (hasLooked) this.#evidence.noteLook();
+    this.#count(status.clusterId, writes);
+    for (const [name, check] of this.#checks)
+      for (const problem of check()) this.#judge(name, problem, startedAt);
+    this.#lasting = this.#next;
+    this.#next = new Map();
+    await time.pass(startedAt + STEP_MS - time.now);
+  }
+
+  #judge(checker: string, { text, noticeMs, excuse }: Problem, now: number): void {
+    const { service, states } = this.#world;
+    const last = this.#lasting.get(text);
+    const { state } = service.status;
+    const since = last?.since ?? now;
+    const unexcusedSince = excuse === undefined ? (last?.unexcusedSince ?? now) : now + STEP_MS;
+    const mayPause = last?.mayPause === true || (state !== "healthy" && state !== "degraded");
+    this.#next.set(text, { since, unexcusedSince, mayPause });
+    const allowedMs = noticeMs === undefined ? 0 : noticeMs + (mayPause ? PAUSE_MS : 0);
+    if (now - unexcusedSince >= allowedMs)
+      throw new Violation(checker, `${text}, for ${(now - unexcusedSince) / 1000} s`);
+    if (excuse !== undefined && now - since >= allowedMs) states.add(`undecidable: ${excuse}`);
+  }
+
+  #count(earlierId: string | undefined, earlierWrites: number): void {
+    const world = this.#world;
+    const { machines, own, service, states } = world;
+    const { state, clusterId, fault } = service.status;
+    const listeners = machines
+      .list(own)
+      .filter(serves)
+      .map(({ listener }) => listener);
+    states.add(state as FollowState);
+    if (new Set(listeners.map(({ scheme }) => scheme)).size > 1) states.add("clusters with both schemes");
+    if (new Set(listeners.map(({ port }) => port)).size > 1) states.add("clusters with two ports");
+    if (
+      earlierId !== undefined &&
+      clusterId !== earlierId &&
+      clusterId === formatId(own.id) &&
+      own.revision > own.raftIndex
+    )
       states.add("restores followed");
-    if (token.state === "silent" || token.state === "superseded") states.add(`looks while ${token.state}`);
-  }
-
-  /** With every member running and reachable, the records name exactly the started voters, and nothing more is written. */
-  async comeToRest(): Promise<void> {
-    const { token, own } = this.#world;
-    for (let looks = 0; looks < 4; looks++) await this.passOneLook();
-    const listed = token.resolve("_etcd-server").map(({ endpoint }) => `http://${endpoint}`);
-    const expected = own.members
-      .filter(
-        ({ isLearner, peerUrls }) =>
-          !isLearner && (token.cluster.kind === "open" || listed.includes(peerUrls[0] ?? "")),
-      )
-      .map(({ clientUrls }) => new URL(clientUrls[0] ?? "").host);
-    // A DNS token cannot tell whether a silent member of its list is in the cluster under another address.
-    const isUnsure = token.cluster.observation?.unlistedCount !== undefined;
-    const actual = token.clients.filter((it) => !isUnsure || expected.includes(it));
-    check(
-      actual.join() === expected.toSorted().join(),
-      "converges",
-      `clients get ${token.clients.join()}, not ${expected.join()}`,
-    );
-    const { writes } = token;
-    const seenAt = token.cluster.observation?.seenAt;
-    for (let looks = 0; looks < 6; looks++) await this.passOneLook();
-    const hasRenewed = (token.cluster.observation?.seenAt ?? 0) - (seenAt ?? 0) >= 3_600_000;
-    check(
-      token.writes === writes || hasRenewed,
-      "no-idle-write",
-      "the token was written although nothing changed",
-    );
-  }
-
-  #checkMachine(
-    n: number,
-    wasPublished: boolean,
-    isPublished: boolean,
-    earlier: Observation | undefined,
-  ): void {
-    const { token, states, everOwn, ownIds, strangerIds } = this.#world;
-    const url = token.lan.getPeerUrl(n);
-    const answer = token.answers.find((it) => it.url === url)?.cluster;
-    const followedId = token.cluster.observation?.clusterId;
-    const isForeign = answer !== undefined && formatId(answer.clusterId) !== followedId;
-    // A DNS token only knows its cluster at the addresses of its last list. Without any, it believes whoever answers.
-    const canCompare =
-      token.cluster.kind === "open" ||
-      (ownIds.has(earlier?.clusterId ?? "") &&
-        earlier?.members.some(({ peerUrls }) => peerUrls.includes(url)));
-    check(!isPublished || everOwn.has(n), "only-members", `machine ${n} has never been a member`);
-    check(
-      !isPublished ||
-        !strangerIds.has(answer?.clusterId ?? 0n) ||
-        token.state === "superseded" ||
-        !canCompare,
-      "no-stranger",
-      `clients are sent to the stranger on machine ${n}`,
-    );
-    check(
-      followedId === undefined || token.cluster.kind === "dns" || ownIds.has(followedId),
-      "own-cluster",
-      `the token follows ${followedId}`,
-    );
-    if (answer !== undefined && !isForeign) this.#answeredAt.set(n, token.now);
-    if (!wasPublished || isPublished) return;
-
-    const lists = token.answers.flatMap(({ cluster }) =>
-      cluster && formatId(cluster.clusterId) === followedId ? [cluster.members] : [],
-    );
-    const isServing = (it: (typeof lists)[0][0]) =>
-      it.peerUrls.includes(url) && !it.isLearner && it.clientUrls.length > 0;
-    const isRemoved = lists.some((members) => !members.some(isServing));
-    const isSilent = lists.length > 0 && token.now - (this.#answeredAt.get(n) ?? token.now) >= SILENCE_MS;
-    // After --force-new-cluster, a machine has the cluster's ID, but not its members.
-    const hasSplitOff =
-      answer !== undefined && lists.some((members) => members.length !== answer.members.length);
-    check(
-      isForeign || isRemoved || isSilent || hasSplitOff,
-      "records-stay",
-      `machine ${n} has left without evidence`,
-    );
-    if (isForeign) states.add("strangers dropped");
-    else states.add(isRemoved ? "removed members dropped" : "silent members dropped");
-  }
-
-  #listPublished(): number[] {
-    const hosts = this.#world.token.clients.map((endpoint) => endpoint.split(":")[0]);
-    return MACHINES.filter((n) => hosts.includes(getNodeAddress(n)));
-  }
-
-  #describeServers(): string {
-    const { token } = this.#world;
-    const hostNames = token.resolve("_etcd-server").map(({ target }) => target);
-    return JSON.stringify(
-      token.records.filter(({ name }) => name.startsWith("_etcd-server") || hostNames.includes(name)),
-    );
+    if (service.registry === "full" && service.writes > earlierWrites)
+      states.add("writes to a full registry");
+    const records = new Resolver(world, false)
+      .listSrv()
+      .map((it) => `${it.scheme}://${it.address}:${it.port}`);
+    const shown = `  the token is ${state} (${fault ?? "no fault"}), follows ${clusterId}, and gives ${records.join(" ")}`;
+    if (shown !== this.#shown) world.note(shown);
+    this.#shown = shown;
   }
 }

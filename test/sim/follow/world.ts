@@ -1,180 +1,134 @@
-/** A token's cluster among other clusters on a few machines, and what a seed lets happen to them. */
-import { formatId } from "#etcd-api/proto/member-id.ts";
-import { getNodeAddress, NOW } from "#test/unit/discovery/support/make.ts";
+/** A token, its cluster and its owner, among other clusters on a few machines. */
+import { computeDiscoveryMemberId } from "#discovery/rules/registration/member-id.ts";
+import type { TokenSettings } from "#discovery/rules/settings.ts";
+import * as make from "#test/unit/discovery/support/make.ts";
 import { EventCounts } from "../event-counts.ts";
 import { Random } from "../random.ts";
 import { Trace } from "../trace.ts";
-import type { Group } from "./lan.ts";
-import { WatchedToken } from "./watched-token.ts";
+import { VirtualTime } from "../virtual-time.ts";
+import { FOLLOW_STATES } from "./coverage.ts";
+import {
+  DOMAIN,
+  type Endpoint,
+  type EtcdCluster,
+  type Founder,
+  getAddress,
+  getHostName,
+  getListenAddress,
+  type Listener,
+  MACHINES,
+  Machines,
+  type Process,
+  type Scheme,
+} from "./etcd.ts";
+import { Network } from "./network.ts";
+import { Service } from "./service.ts";
 
-export const FOLLOW_FAULTS = [
-  "stop",
-  "start",
-  "add",
-  "add learner",
-  "promote",
-  "remove",
-  "move client port",
-  "restore",
-  "force new cluster",
-  "stranger",
-  "another token",
-  "cut one",
-  "cut all",
-  "mend",
-  "lock",
-  "service restart",
-] as const;
-export const FOLLOW_STATES = [
-  "removed members dropped",
-  "silent members dropped",
-  "strangers dropped",
-  "restores followed",
-  "looks while silent",
-  "looks while superseded",
-] as const;
-type Fault = (typeof FOLLOW_FAULTS)[number];
-export type FollowState = (typeof FOLLOW_STATES)[number];
+/** etcd's default for `--initial-cluster-token`, which most static clusters and restores keep. */
+export const STATIC_TOKEN = "etcd-cluster";
 
-/** These are rarer, or most runs would lose their cluster early. */
-const DRASTIC: readonly Fault[] = ["restore", "force new cluster", "cut all", "lock"];
-
-/** Few machines, so that addresses are often used again. */
-export const MACHINES = [1, 2, 3, 4, 5, 6, 7, 8];
-
-export class FollowWorld {
+export class World {
+  readonly random: Random;
   readonly trace: Trace;
-  readonly token: WatchedToken;
-  readonly faults: EventCounts<Fault> = new EventCounts(FOLLOW_FAULTS);
   readonly states = new EventCounts(FOLLOW_STATES);
-  /** The cluster that has the token's data. */
-  own: Group;
-  /** The IDs that it has had, and the machines that it has run on. */
-  readonly ownIds = new Set<string>();
-  readonly everOwn = new Set<number>();
-  /** The clusters that share neither a name nor all addresses with it. */
-  readonly strangerIds = new Set<bigint>();
-  readonly #random: Random;
-  /** How often each fault happens, per thousand looks. Each run omits about a third of the faults. */
-  readonly #rates: ReadonlyMap<Fault, number>;
+  readonly time = new VirtualTime();
+  readonly machines = new Machines();
+  readonly network = new Network(this.machines, this.time);
+  readonly service: Service;
+  readonly kind: "open" | "dns";
+  readonly peerScheme: Scheme;
+  /** How the peer URLs name their machines. Members that boot from a DNS token have names in its domain. */
+  readonly peerHost: "address" | "name" | "domain";
+  /** The cluster that the token's clients want. */
+  own: EtcdCluster;
+  /** The flags that the owner gives to members from now on. */
+  listener: Listener;
+  settings: TokenSettings;
+  /** The machines that a DNS token lists. Machine `n` is listed as `m<n>`. */
+  readonly listed = new Set<number>();
+  /** This much time passes before the next step, in which nothing happens. */
+  idleMs = 0;
 
   constructor(seed: number, keptLines: number) {
     const random = new Random(seed);
-    this.#random = random;
+    this.random = random;
     this.trace = new Trace(keptLines);
-    this.token = new WatchedToken({
-      kind: random.pick(["open", "open", "dns"]),
-      size: random.pick([1, 3, 3, 5]),
-    });
-    this.own = this.token.founders;
-    const chooseRate = (fault: Fault): number => random.between(5, DRASTIC.includes(fault) ? 25 : 150);
-    this.#rates = new Map(FOLLOW_FAULTS.map((fault) => [fault, random.chance(333) ? 0 : chooseRate(fault)]));
-    this.#remember();
-    this.#note(0, `${this.token.cluster.kind} token of ${this.own.members.length}`);
-  }
-
-  injectFaults(): void {
-    for (const [at, fault] of FOLLOW_FAULTS.entries()) {
-      if (!this.#random.chance(this.#rates.get(fault) ?? 0)) continue;
-      const machines = this.#inject(fault);
-      if (machines === undefined) continue;
-      this.faults.add(fault);
-      this.#remember();
-      this.#note(at, `${fault} ${machines.join()}`);
-    }
-  }
-
-  /** Starts the cluster's members, and stops everything else. */
-  heal(): void {
-    const { lan } = this.token;
-    lan.cut.clear();
-    lan.isLocked = false;
-    lan.stop(...lan.processes.keys());
-    lan.start(...lan.listMachines(this.own));
-    this.#note(0, `heal, with the members ${lan.listMachines(this.own).join()}`);
-  }
-
-  /** Returns the machines concerned, or undefined if the fault is impossible now. */
-  #inject(fault: Fault): readonly number[] | undefined {
-    const random = this.#random;
-    const { token, own } = this;
-    const { lan } = token;
-    const members = lan.listMachines(own);
-    const voters = members.filter((n) =>
-      own.members.some((it) => it.peerUrls[0] === lan.getPeerUrl(n) && !it.isLearner),
-    );
-    const member = random.pick(members);
-    const any = random.pick([...lan.processes.keys()]);
-    const free = MACHINES.filter((n) => !members.includes(n));
-    const on = (n: number, work: () => unknown): number[] => {
-      work();
-      return [n];
+    this.kind = random.pick(["open", "open", "dns"]);
+    this.peerScheme = random.pick(["http", "http", "https"]);
+    this.peerHost = random.pick(["address", "address", "name", this.kind === "dns" ? "domain" : "address"]);
+    this.listener = {
+      scheme: random.pick(["http", this.peerScheme, this.peerScheme, "https"]),
+      port: random.pick([2379, 2379, 4001]),
+      host: random.pick(["address", "address", "address", "address", "name", "name", "second network"]),
+      demandsCertificate: random.chance(200),
     };
-    switch (fault) {
-      case "stop":
-        return on(any, () => lan.stop(any));
-      case "start":
-        return on(any, () => lan.start(any));
-      case "add":
-      case "add learner": {
-        if (members.length >= 5) return undefined;
-        const n = random.pick(free);
-        return on(n, () => lan.add(own, n, { isLearner: fault === "add learner" }));
-      }
-      case "promote":
-        return on(member, () => lan.update(member, { isLearner: false }));
-      case "remove":
-        return voters.some((n) => n !== member) ? on(member, () => lan.remove(member)) : undefined;
-      case "move client port": {
-        const clientUrls = [`http://${getNodeAddress(member)}:${random.pick([2379, 4001])}`];
-        return on(member, () => lan.update(member, { clientUrls }));
-      }
-      case "restore": {
-        const kept = voters.filter((_, at) => at === 0 || random.chance(800));
-        lan.stop(...members);
-        this.own = lan.found(kept);
-        return kept;
-      }
-      case "force new cluster": {
-        const kept = random.pick(voters);
-        return on(kept, () => members.filter((n) => n !== kept).map((n) => lan.remove(n)));
-      }
-      case "stranger": {
-        // Its second member is on a machine that the token's cluster never uses.
-        const n = random.pick(free);
-        return on(n, () =>
-          this.strangerIds.add(lan.found([n, 100 + n], (at) => ({ name: `other${at}` })).clusterId),
-        );
-      }
-      case "another token": {
-        const left = free.filter((n) => this.everOwn.has(n));
-        if (left.length === 0 || token.cluster.kind === "dns") return undefined;
-        token.claim(lan.found(left));
-        return left;
-      }
-      case "cut one":
-        return on(member, () => lan.cut.add(member));
-      case "cut all":
-        return MACHINES.flatMap((n) => on(n, () => lan.cut.add(n)));
-      case "mend":
-        lan.isLocked = false;
-        lan.cut.clear();
-        return [];
-      case "lock":
-        lan.isLocked = random.chance(300);
-        return lan.isLocked ? [] : undefined;
-      case "service restart":
-        token.restartService();
+    const isSplit = this.listener.host === "second network";
+    this.settings = { domain: DOMAIN, ...(isSplit && random.chance(800) && { clientHost: "advertised" }) };
+
+    const founders = MACHINES.slice(0, random.pick([1, 3, 3, 3, 5])).map((n) => this.describeMember(n));
+    const url = `${make.BASE_URL}/${make.TOKEN}`;
+    const hasUsers = random.chance(250);
+    this.own = this.machines.found(founders, this.kind === "open" ? url : STATIC_TOKEN, { hasUsers });
+    this.service = new Service(this.#createToken(founders, url), this.network, this.time);
+    const { kind, peerHost, peerScheme, listener, settings } = this;
+    this.note(
+      JSON.stringify({ kind, size: founders.length, peerScheme, peerHost, listener, hasUsers, settings }),
+    );
+  }
+
+  /** Returns the flags of a member of the owner's on this machine. */
+  describeMember(machine: number): Founder {
+    const isInDomain = this.peerHost === "domain" && (this.listed.size === 0 || this.listed.has(machine));
+    const peerUrl = isInDomain ? `${this.peerScheme}://m${machine}.${DOMAIN}:2380` : this.getPeerUrl(machine);
+    return { machine, name: `m${machine}`, peerUrl, listener: this.listener };
+  }
+
+  /** Returns a machine's peer URL without the token's help. */
+  getPeerUrl(machine: number): string {
+    return `${this.peerScheme}://${this.peerHost === "name" ? getHostName(machine) : getAddress(machine)}:2380`;
+  }
+
+  /** Whether the token stands for a member on this machine. A DNS token's list is its owner's word. */
+  isListed(machine: number): boolean {
+    return this.kind === "open" || this.listed.has(machine);
+  }
+
+  /** Returns where the manual says that clients are sent for a member. The settings win, even if they are wrong. */
+  getEndpoint(process: Process): Endpoint {
+    const { clientHost, clientPort, clientScheme } = this.settings;
+    const address = clientHost === "advertised" ? getListenAddress(process) : getAddress(process.machine);
+    return {
+      scheme: clientScheme ?? process.listener.scheme,
+      address,
+      port: clientPort ?? process.listener.port,
+    };
+  }
+
+  set(settings: TokenSettings): void {
+    this.settings = { ...this.settings, ...settings };
+    this.service.set(settings);
+  }
+
+  setListed(machine: number, isListed: boolean): void {
+    this.service.setMember(`m${machine}`, isListed ? this.getPeerUrl(machine) : undefined);
+    if (isListed) this.listed.add(machine);
+    else this.listed.delete(machine);
+  }
+
+  note(text: string): void {
+    this.trace.event(Math.round(this.time.now / 1000), text.length, this.service.writes, 0, () => text);
+  }
+
+  #createToken(founders: readonly Founder[], url: string) {
+    const { settings } = this;
+    if (this.kind === "dns") {
+      for (const { machine } of founders) this.listed.add(machine);
+      const members = founders.map(({ name, machine }) => ({ name, peerUrl: this.getPeerUrl(machine) }));
+      return make.newDnsCluster(members, { settings });
     }
-    return [];
-  }
-
-  #remember(): void {
-    this.ownIds.add(formatId(this.own.clusterId));
-    for (const n of this.token.lan.listMachines(this.own)) this.everOwn.add(n);
-  }
-
-  #note(kind: number, text: string): void {
-    this.trace.event(this.token.now - NOW, kind + 1, text.length, 0, () => text);
+    const requests = founders.map(({ machine, name, peerUrl }) =>
+      make.request(machine, { id: computeDiscoveryMemberId([peerUrl], url), value: `${name}=${peerUrl}` }),
+    );
+    return make.withRegistrations(make.newCluster(founders.length, { settings }), ...requests);
   }
 }
