@@ -41,13 +41,13 @@ const format = ({ scheme, address, port }: Endpoint): string => `${scheme}://${a
 const noStranger: Checker = (world, evidence) => {
   const resolvers = [0, CACHE_MS].map((cacheMs) => ({ cacheMs, resolver: new Resolver(world, cacheMs > 0) }));
   const names = new Set([SHARED_NAME]);
+  const listed = new Set<string>();
   return function* () {
     const { machines, own, time, states } = world;
     for (const { cacheMs, resolver } of resolvers) {
       const records = resolver.listSrv();
-      const listed = resolver.listSrv("_etcd-server").map(({ target }) => target);
-      for (const { target } of records)
-        if (target.endsWith(DOMAIN) && !listed.includes(target)) names.add(target);
+      for (const { target } of resolver.listSrv("_etcd-server")) listed.add(target);
+      for (const { target } of records) if (target.endsWith(DOMAIN) && !listed.has(target)) names.add(target);
       const behindNames = [...names].flatMap((name) =>
         resolver.listAddresses(name).map((address) => ({ target: name, address })),
       );

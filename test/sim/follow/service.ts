@@ -41,7 +41,7 @@ export interface Status {
 }
 
 function readStatus(cluster: Followed, now: number): Status {
-  const { state, fault } = judgeObservation(cluster, now, true);
+  const { state, fault } = judgeObservation(cluster, now);
   return { state, clusterId: cluster.observation?.clusterId, fault: fault?.kind };
 }
 
@@ -67,7 +67,7 @@ export class Service {
     this.#network = network;
     this.#time = time;
     this.#names = new NameCache((name) => network.resolve(name));
-    this.#following = new Following(this.#createChanges(), make.rules());
+    this.#following = new Following(this.#createChanges(), make.rules(), new EventLog(silentLogger));
   }
 
   /** It is only judged again after a write or a minute, because that takes as long as a look. */
