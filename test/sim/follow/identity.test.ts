@@ -73,6 +73,19 @@ describe.for(["open", "dns"] as const)("%s token", (kind) => {
     expect(token.clients).toEqual(at(2379, 1, 2));
   });
 
+  test("takes a member back that returns to a stranger's machine, although its client port is hidden", async () => {
+    const token = await bootSeen({ kind });
+    const ours = { ...must(token.lan.processes.get(3), () => "m3") };
+    const status = token.lan.askClient(`http://${at(2379, 3).join()}`);
+    token.lan.change(3, { client: { ...status, clusterId: "77" } as typeof status });
+    await token.pass(10);
+    token.lan.stop(3);
+    await token.pass(60);
+    token.lan.change(3, { ...ours, client: { type: "unclear" } });
+    await token.pass(10);
+    expect(token.shown).toMatchObject({ clients: FOUNDERS, state: "healthy" });
+  });
+
   test("takes its own ID for a stranger if all names change at once", async () => {
     const token = await bootSeen({ kind });
     const { members } = token.lan.restore([1, 2, 3]);

@@ -110,6 +110,9 @@ function recallCondition(old: Observation, reading: Reading, url: string): Addre
   const condition = getAddressCondition(old, url);
   const member = known.find(({ addresses }) => addresses.includes(url))?.observed;
   if (condition === "absent" && view && findings.get(url) !== "missing") return "unknown";
+  // A member that is back has its client port again, even if a firewall or a certificate keeps us from asking there.
+  const holder = condition === "stranger" && known.find((it) => it.observed?.endpoints?.includes(url));
+  if (holder && hasReturned(old, reading, holder.addresses)) return "unknown";
   if (condition !== "unknown" || member === undefined) return condition;
   // A member that was moved has answered before, so its silence at the new address counts.
   const earlier =
@@ -117,6 +120,11 @@ function recallCondition(old: Observation, reading: Reading, url: string): Addre
   const hasMoved = earlier.every((it) => !known.some(({ addresses }) => addresses.includes(it)));
   const left = hasMoved ? earlier.map((it) => getAddressCondition(old, it)) : [];
   return left.find((it) => it === "answers" || it === "down") ?? "unknown";
+}
+
+function hasReturned(old: Observation, { findings }: Reading, addresses: readonly string[]): boolean {
+  const hasStayed = addresses.some((url) => getAddressCondition(old, url) === "answers");
+  return !hasStayed && addresses.some((url) => findings.get(url) === "ours");
 }
 
 /** The service may be unable to reach what the owner's machine sees, so it only corrects a sync that has stopped. */
