@@ -8,6 +8,7 @@ import {
   countVoters,
   DOMAIN,
   type Endpoint,
+  format,
   getListenAddress,
   getMachine,
   getMemberMachine,
@@ -34,8 +35,6 @@ export interface Problem {
 
 /** Returns the function that checks each step. */
 export type Checker = (world: World, evidence: Evidence) => () => Iterable<Problem>;
-
-const format = ({ scheme, address, port }: Endpoint): string => `${scheme}://${address}:${port}`;
 
 /** An address that is known to be another cluster's is never in the SRV records, in `client.DOMAIN` or behind an unlisted name. */
 const noStranger: Checker = (world, evidence) => {

@@ -27,6 +27,8 @@ export interface Endpoint {
   readonly port: number;
 }
 
+export const format = ({ scheme, address, port }: Endpoint): string => `${scheme}://${address}:${port}`;
+
 /** The flags of a member's client port. */
 export interface Listener {
   readonly scheme: Scheme;

@@ -11,6 +11,7 @@ import {
   DOMAIN,
   type EtcdCluster,
   findMember,
+  format,
   getMemberMachine,
   isVoter,
   MACHINES,
@@ -41,8 +42,8 @@ export class Evidence {
   #hasMetOtherToken = false;
   /** The IDs of the clusters whose Status has since shown no trace of a restore. */
   readonly #fresh = new Set<bigint>();
-  /** When each machine's port last turned the service away with a line in its log, or wanted a user. */
-  readonly #heldAt = { peer: new Map<number, number>(), client: new Map<number, number>() };
+  /** When each machine's peer port or each client URL last turned the service away, and when a machine wanted a user. */
+  readonly #heldAt = new Map<number | string, number>();
   readonly #wantedUserAt = new Map<number, number>();
   /** The machines from which the service has heard anything, and those of which the last news was bad. */
   readonly #heard = new Set<number>();
@@ -61,10 +62,11 @@ export class Evidence {
     const { network, machines, time, own } = this.#world;
     const isStored = this.findOutage() === undefined;
     for (const exchange of network.exchanges.splice(0)) {
-      const { machine, port } = exchange;
+      const { machine } = exchange;
+      const place = exchange.port === "peer" ? machine : exchange.url;
       const type = exchange.port === "peer" ? exchange.reply : exchange.reply.type;
-      if (type === "locked" || type === "closed") this.#heldAt[port].set(machine, time.now);
-      else this.#heldAt[port].delete(machine);
+      if (type === "locked" || type === "closed") this.#heldAt.set(place, time.now);
+      else this.#heldAt.delete(place);
       if (type === "health") this.#wantedUserAt.set(machine, time.now);
       if (type === "status") this.#wantedUserAt.delete(machine);
       if (type !== "timeout" && type !== "unclear") this.#heard.add(machine);
@@ -359,17 +361,17 @@ export class Evidence {
   }
 
   #describeEndpoint(process: Process): string {
-    return JSON.stringify(this.#world.getEndpoint(process));
+    return format(this.#world.getEndpoint(process));
   }
 
   #peekPeer(machine: number): PeerReply | "unresolved" {
-    if (this.#isWithinDay(this.#heldAt.peer.get(machine))) return "locked";
+    if (this.#isWithinDay(this.#heldAt.get(machine))) return "locked";
     if (this.#world.peerHost === "name" && !this.#canResolve(machine)) return "unresolved";
     return this.#world.network.peekPeer(machine);
   }
 
   #peekClient(process: Process, isPolite = true): ClientAnswer {
-    const isHeld = this.#isWithinDay(this.#heldAt.client.get(process.machine));
+    const isHeld = this.#isWithinDay(this.#heldAt.get(this.#describeEndpoint(process)));
     if (isPolite && (isHeld || this.findNameDoubt(process) !== undefined)) return UNCLEAR;
     return this.#world.network.peekClient(this.#world.getEndpoint(process));
   }

@@ -3,7 +3,7 @@ import type { ClientAnswer } from "#discovery/rules/follow/look.ts";
 import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { VirtualTime } from "../virtual-time.ts";
-import { type Endpoint, findMember, getAddress, getMachine, type Machines } from "./etcd.ts";
+import { type Endpoint, findMember, format, getAddress, getMachine, type Machines } from "./etcd.ts";
 
 /** How long the system's resolver takes if a name server is slow, or dead. */
 const LOOKUP_MS = { quick: 0, slow: 3000, dead: 10_000 };
@@ -14,7 +14,7 @@ export type PeerReply = Cluster | "locked" | "refused" | "timeout";
 /** Something that the service has asked, and what it has heard. */
 export type Exchange =
   | { readonly port: "peer"; readonly machine: number; readonly reply: PeerReply }
-  | { readonly port: "client"; readonly machine: number; readonly reply: ClientAnswer };
+  | { readonly port: "client"; readonly machine: number; readonly url: string; readonly reply: ClientAnswer };
 
 export class Network {
   /** By machine. They only stop the service, and neither the members nor their clients. */
@@ -59,7 +59,12 @@ export class Network {
 
   askClient(endpoint: Endpoint, wantsUser: boolean): ClientAnswer {
     const reply = this.peekClient(endpoint, wantsUser);
-    this.exchanges.push({ port: "client", machine: getMachine(endpoint.address), reply });
+    this.exchanges.push({
+      port: "client",
+      machine: getMachine(endpoint.address),
+      url: format(endpoint),
+      reply,
+    });
     return reply;
   }
 
