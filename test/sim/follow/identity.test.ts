@@ -152,6 +152,15 @@ describe("an open token", () => {
     expect(token.shown).toMatchObject({ clients: [], warnings: [CONFIRM] });
   });
 
+  test("leaves out a client port at which another cluster answers with the other scheme", async () => {
+    const token = await bootSeen({});
+    token.lan.found([1, 2, 3], advertise("https://HOST:2379"));
+    const ask = token.lan.ask.bind(token.lan);
+    token.lan.ask = (url) => (url === token.lan.getPeerUrl(1) ? undefined : ask(url));
+    await token.pass(10);
+    expect(token.clients).toEqual([]);
+  });
+
   test("does not adopt a cluster that has a member at another address", async () => {
     const token = await bootSeen({});
     token.lan.restore([1, 2, 4]);

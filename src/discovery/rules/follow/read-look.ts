@@ -78,7 +78,7 @@ function readFindings(subject: Subject, look: Look): ReadonlyMap<string, Finding
   const { cluster, view, known } = subject;
   const ownId = view ? formatId(view.clusterId) : getFollowedId(cluster);
   const getAnswers = ({ observed }: KnownMember): (ClientAnswer | undefined)[] =>
-    (observed?.endpoints ?? []).map((url) => look.clients?.get(url));
+    (observed?.endpoints ?? []).map((url) => findAnswer(look, url, ownId));
   const types = new Set(known.flatMap(getAnswers).map((answer) => answer?.type));
   const others = {
     answer: types.has("status") || types.has("health"),
@@ -109,6 +109,12 @@ function readFindings(subject: Subject, look: Look): ReadonlyMap<string, Finding
     for (const [at, url] of member.addresses.entries()) findings.set(url, peers[at] ?? "unclear");
   }
   return findings;
+}
+
+/** A look also asks the endpoints of a cluster that may be a restore. If that has our port, its scheme does not matter. */
+function findAnswer({ clients }: Look, url: string, ownId: string | undefined): ClientAnswer | undefined {
+  const other = clients?.get(url.replace(/^https?/, (scheme) => (scheme === "http" ? "https" : "http")));
+  return other?.type === "status" && other.clusterId !== ownId ? other : clients?.get(url);
 }
 
 function readPeer({ cluster, view }: Subject, look: Look, url: string): "ours" | "other" | undefined {
