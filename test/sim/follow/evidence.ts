@@ -61,7 +61,8 @@ export class Evidence {
   noteLook(): void {
     const { network, machines, time, own } = this.#world;
     const isStored = this.findOutage() === undefined;
-    for (const exchange of network.exchanges.splice(0)) {
+    const exchanges = network.exchanges.splice(0);
+    for (const exchange of exchanges) {
       const { machine } = exchange;
       const place = exchange.port === "peer" ? machine : exchange.url;
       const type = exchange.port === "peer" ? exchange.reply : exchange.reply.type;
@@ -77,7 +78,12 @@ export class Evidence {
         if (!this.#lists.some((it) => it.members === members)) this.#lists.push({ id: own.id, members });
       } else {
         this.#hasMetOtherToken ||= cluster.hasOtherToken;
-        if (isStored && this.isTelling(process, type === "status"))
+        // Two clusters may share a machine, so a Status says nothing about its other ports.
+        const isOnlyPort = exchanges.every(
+          (it) =>
+            it.port === "peer" || it.machine !== machine || it.url.endsWith(`:${process.listener.port}`),
+        );
+        if (isStored && this.isTelling(process, type === "status" && isOnlyPort))
           this.exposedAt.getOrInsert(process, time.now);
       }
     }
