@@ -45,6 +45,8 @@ const noStranger: Checker = (world, evidence) => {
     const { machines, own, time, states } = world;
     for (const { cacheMs, resolver } of resolvers) {
       const records = resolver.listSrv();
+      if (cacheMs === 0 && records.length > 0 && world.service.status.state === "superseded")
+        yield { text: "a superseded token has client records" };
       for (const { target } of resolver.listSrv("_etcd-server")) listed.add(target);
       for (const { target } of records) if (target.endsWith(DOMAIN) && !listed.has(target)) names.add(target);
       const behindNames = [...names].flatMap((name) =>
