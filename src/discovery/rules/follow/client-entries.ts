@@ -5,8 +5,8 @@ import { isMajority } from "#lib/quorum.ts";
 import { listCurrentMembers } from "../current-members.ts";
 import { isInOwnDomain } from "../dns/dns-token.ts";
 import { type Endpoint, parseEndpoints } from "../dns/endpoint.ts";
-import { getObservedCondition, isFrozen } from "./condition.ts";
-import { type Followed, type KnownMember, listAddresses, listKnownMembers } from "./known-members.ts";
+import { isFrozen, listMembers } from "./condition.ts";
+import { type Followed, type KnownMember, listAddresses } from "./known-members.ts";
 
 /** A member that belongs in the client records. It has no version or time, so it only changes if DNS may change. */
 export interface ClientEntry {
@@ -36,11 +36,9 @@ export interface ClientEntries {
 export function listClientEntries(cluster: Followed): ClientEntries | undefined {
   const { observation } = cluster;
   if (observation === undefined) return undefined;
-  const voters =
-    observation.state === "superseded" ? [] : listKnownMembers(cluster).filter((it) => it.isVoter);
-  const conditions = voters.map((member) => getObservedCondition(observation, member));
+  const voters = observation.state === "superseded" ? [] : listMembers(cluster).filter((it) => it.isVoter);
   const select = (...wanted: ObservedCondition[]): KnownMember[] =>
-    voters.filter((_, at) => wanted.some((each) => each === conditions[at]));
+    voters.filter(({ condition }) => wanted.includes(condition));
   // Without a majority, it may be the service that is cut off. And if nobody looks, nobody would notice a return.
   const isSure =
     observation.state === "seen" &&
