@@ -33,7 +33,8 @@ export function buildObservedStatus(
       checked: current && condition === "answers" && isVoter ? isChecked(current, member) : undefined,
       leader:
         (condition === "answers" && observed !== undefined && observed.id === current?.leaderId) || undefined,
-      db_bytes: current && observed?.dbBytes,
+      db_bytes:
+        current && (condition === "answers" || condition === "failing") ? observed?.dbBytes : undefined,
       alarms: alarms?.length ? alarms : undefined,
     };
   });

@@ -67,9 +67,10 @@ export function renderTokenPage(
   const health = assessTokenHealth(cluster, now);
   const { state = "unobserved", problems = [] } = assessment ?? {};
   const [tone] = health ? getHealthBadgeText(health) : getObservedBadgeText(state, problems);
-  // The banner of problems leaves out rejections, and a silence, which a report's age explains for a signed token.
+  // The banner of problems leaves out rejections and silences. A report's age or an offer may already explain the latter.
   const isOwnFault =
     problem?.kind === "fault" &&
+    observed?.offered_cluster_id === undefined &&
     (health === undefined
       ? problems.every(({ code }) => code === "cluster_silent")
       : problems.every(({ code }) => code === "vacancy"));
@@ -170,7 +171,7 @@ export function renderOffer(
     return banner(
       "warning",
       "Is this your cluster after a restore?",
-      html`Cluster <code>${offeredId}</code> answers at this token&rsquo;s addresses. <a href="${root}admin/confirm?id=${id}&amp;cluster=${offeredId}">Confirm…</a>`,
+      html`Cluster <code>${offeredId}</code> answers at this token&rsquo;s addresses, so clients are not sent there. If yours is gone, delete the token. <a href="${root}admin/confirm?id=${id}&amp;cluster=${offeredId}">Confirm…</a>`,
     );
   if (submitted === null) return "";
   return submitted === clusterId

@@ -12,9 +12,12 @@ export interface ListedMember extends KnownMember {
 }
 
 export function listMembers(cluster: Followed): readonly ListedMember[] {
-  return listKnownMembers(cluster).map((member) =>
-    Object.assign(member, { condition: getObservedCondition(cluster.observation, member) }),
-  );
+  return listKnownMembers(cluster).map((member) => {
+    // DNS answers start here, and a spread would be slower.
+    const { listed, observed, name, isVoter, addresses } = member;
+    const condition = getObservedCondition(cluster.observation, member);
+    return { listed, observed, name, isVoter, addresses, condition };
+  });
 }
 
 /** Combines the conditions of a member's addresses, as of the last look that was stored. */
