@@ -119,7 +119,7 @@ async function syncOnce(syncing: Syncing): Promise<{ summary: string; notes: rea
   let asked: Asked = { views: [], failures: [] };
   const deadline = performance.now() + WAIT_MS_MAX;
   // Only the request that names the new cluster can show whether a switch is overruled.
-  for (let isFirst = true; result.outcome !== "overruled" || (isFirst && switches); isFirst = false) {
+  for (let mustSwitch = switches; mustSwitch || result.outcome !== "overruled"; mustSwitch = false) {
     const { status: before, memory } = result;
     asked = await askMembers([...endpoints, ...(switches ? [] : (before.client_endpoints ?? []))], {
       ...syncing,

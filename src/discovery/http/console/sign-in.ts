@@ -18,7 +18,7 @@ import { getAllParameters, getFormParameters, getQueryParameters } from "../para
 import { getRootPath, serveConsolePage } from "./layout.ts";
 
 /** The pages to which a sign-in may return. */
-const RETURN_PATH = /^admin\/(?:list|networks|token|extend|delete)(?:\?[!-~]{0,2000})?$/;
+const RETURN_PATH = /^admin\/(?:list|networks|token|extend|confirm|delete)(?:\?[!-~]{0,2000})?$/;
 
 export function addSignIn(app: App, services: HttpServices, keys: SessionKeys): void {
   const link = services.signInLink;

@@ -223,7 +223,7 @@ export const SERVICE_FORMS: readonly Form<Service>[] = [
     needsSession: true,
     needsStore: true,
     async prepare(service, label) {
-      const url = await service.createToken(`label=${label}&size=1`);
+      const url = `${service.url}/${(await service.createToken(`label=${label}&size=1`)).slice(-32)}`;
       await service.register(url, "old", 0);
       await syncMember(service, url, "c1", "old", "c1");
       await syncMember(service, url, "c2", "new");

@@ -73,6 +73,8 @@ test.for(["", "&domain=e.example.com"])("the records of a DNS token follow its e
     "SRV 30 b.D:2390 infra-c.D:2380 d.elsewhere.test:2380",
     "b.D 30 10.0.0.9",
     "infra-c.D 30 2001:db8::3",
+    "client.D 30 10.0.0.9",
+    "client.D 30 2001:db8::3",
   ]);
 });
 
@@ -356,8 +358,11 @@ test("one edit gets the same warnings as the whole list, also on the page", asyn
   const { warnings } = (await (await edit("c", url)).json()) as MemberChange;
   const body = new URLSearchParams(`${TWO}&member=c=${url}`);
   const list = await app.request(`${path}/members`, { method: "PUT", body });
-  expect(await list.json()).toMatchObject({ warnings: [expect.stringContaining("share the host")] });
-  expect(warnings).toEqual(['"a", "c" share the host 10.0.0.1, and would fail together']);
+  expect(await list.json()).toMatchObject({ warnings });
+  expect(warnings).toEqual([
+    expect.stringContaining('client.DOMAIN leaves out "c"'),
+    '"a", "c" share the host 10.0.0.1, and would fail together',
+  ]);
   const page = await app.request(`${path}/members`, {
     method: "POST",
     headers: { Accept: "text/html" },

@@ -15,6 +15,7 @@ const SAMPLES: Readonly<Record<string, string>> = {
   domain: "a.example.com",
   "client-port": "4001",
   "client-scheme": "https",
+  "client-host": "advertised",
   "srv-name": "blue",
   follow: "false",
   "owner-key": "true",
