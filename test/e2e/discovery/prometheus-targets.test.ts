@@ -77,7 +77,7 @@ test("Prometheus scrapes the right members while one fails, loses its address to
     `--access-key-file=${keyFile}`,
   ];
   expect(await lab.ok(QUORATE, list, { place })).toMatch(
-    /shop .* degraded +2\/3 +3\.5\.\d+ +within the minute .* address of c$/m,
+    /shop .* degraded +2\/3 +3\.5\.\d+ +within the minute .* c is unreachable \(another cluster answers there\)$/m,
   );
   expect(await service.curl("/metrics")).toContain('quorate_observed_faults{fault="stranger"} 1');
 

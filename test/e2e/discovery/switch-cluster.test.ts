@@ -36,7 +36,7 @@ async function switchTo(site: Site, token: Token, machines: readonly number[]): 
   expect(await site.readRecords(token)).toEqual(toRecords(machines));
 }
 
-test.for(selectPrograms("etcd 3.5", "etcd 3.7", "etcd 3.4"))(
+test.for(selectPrograms("etcd 3.7", "etcd 3.5", "etcd 3.4"))(
   "with %s, an admin switches to a stranger beside a majority, to a cluster elsewhere, and to one with the same ID",
   { timeout: 600_000 },
   async ([, found], context) => {
