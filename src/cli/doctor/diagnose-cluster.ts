@@ -2,7 +2,7 @@
 
 import { ServerProbe } from "#cli/support/server-probe.ts";
 import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
-import { parseClusterId } from "#discovery-api/client/token-peers.ts";
+import { isDisowned, parseClusterId } from "#discovery-api/client/token-peers.ts";
 import { fingerprintMembers } from "#discovery-api/signed/members.ts";
 import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import type { Cluster } from "#etcd-api/peers/choose-cluster.ts";
@@ -90,6 +90,7 @@ export function diagnoseToken(
       clientRecords: facts.followed?.clientRecords,
       overridesObserved: facts.followed?.overridesObserved,
       tokenPeers: facts.followed?.peers,
+      observed: facts.followed?.observed,
     };
   }
   if (facts.type === "found") {
@@ -105,6 +106,7 @@ export function diagnoseToken(
       clientRecords: facts.service?.followed?.clientRecords,
       overridesObserved: facts.service?.followed?.overridesObserved,
       tokenPeers: facts.service?.followed?.peers,
+      observed: facts.service?.followed?.observed,
       peers: listPeerAddresses(listing.members.map(({ name, peerUrls }) => ({ name, urls: peerUrls }))),
       isIncomplete,
       listing: isIncomplete ? undefined : listing,
@@ -155,6 +157,8 @@ interface Context {
   /** The TLS settings for peer URLs. */
   readonly tls: ClientTls;
   readonly clientTls?: ClientTls;
+  /** What the user has passed for the client URLs, if doctor examines a token or a domain on its own. */
+  readonly clientFiles?: TlsFiles;
   readonly config?: NodeConfig;
   readonly disk?: DiskFacts | undefined;
   /** The examined member has no data, and no token decides whether it may join. */
@@ -173,7 +177,7 @@ export async function diagnosePeers(
 ): Promise<readonly ReportSection[]> {
   const { peers: known, isIncomplete, startsLate = false, listing, records, tokenPeers } = found;
   if (known.length === 0) return [];
-  const { tls, clientTls = tls, config, disk, isNew = false, isStopped = false } = context;
+  const { tls, clientTls = tls, clientFiles, config, disk, isNew = false, isStopped = false } = context;
   const own = await findOwnUrls(known, config);
   const queryAll = async (peers: readonly PeerAddress[]): Promise<readonly PeerFacts[]> =>
     Promise.all(
@@ -183,17 +187,25 @@ export async function diagnosePeers(
     );
   let peers = await queryAll(known);
   if (isIncomplete && startsLate) peers = peers.filter(({ connection }) => connection.type !== "refused");
+  const isLookalike = ({ answer }: PeerFacts): boolean =>
+    answer !== undefined &&
+    answer.clusterId === tokenPeers?.foundersId &&
+    disk?.identity === undefined &&
+    isDisowned(answer, found.observed);
   // A running cluster's member list is more current than the list that founded it.
-  const likeliest = findLikeliestCluster(peers, tokenPeers?.foundersId ?? parseClusterId(listing?.clusterId));
+  const likeliest = findLikeliestCluster(
+    peers.filter((peer) => !isLookalike(peer)),
+    tokenPeers?.foundersId ?? parseClusterId(listing?.clusterId),
+  );
   const ownId = findOwnId(found, likeliest, disk);
   const running = ownId === undefined || ownId === likeliest?.clusterId ? likeliest : undefined;
   const members = running?.members ?? [];
-  const isStranger = ({ url, answer }: PeerFacts): boolean =>
+  const isStranger = (peer: PeerFacts): boolean =>
     ownId !== undefined &&
-    answer !== undefined &&
-    answer.clusterId !== ownId &&
+    peer.answer !== undefined &&
+    (peer.answer.clusterId !== ownId || isLookalike(peer)) &&
     // Without the token's cluster ID, only a member list can show who has taken whose address.
-    (tokenPeers?.foundersId !== undefined || members.some(({ peerUrls }) => peerUrls.includes(url)));
+    (tokenPeers?.foundersId !== undefined || members.some(({ peerUrls }) => peerUrls.includes(peer.url)));
   // --force-new-cluster is meant for a member whose peers are lost, so their absence is not a finding.
   if (config?.forceNewCluster === true && disk?.identity !== undefined && isStopped && running === undefined)
     return [];
@@ -222,17 +234,18 @@ export async function diagnosePeers(
     peers.filter((peer) => peer.answer !== undefined && !isStranger(peer)).map(({ url }) => url),
   );
   const reached = members.filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)));
-  const endpoints = reached.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const isMajorityReachable = reached.length > members.length / 2;
   const isOpenToken = listing !== undefined && !startsLate;
   const isJudged = context.agents?.isJudged === true;
   const clientProbe = new ServerProbe(clientTls, timeoutMs);
   const takenUrls = strangers.map(({ url }) => url);
-  const seen = { running: likeliest, peers, memberOf: disk?.identity?.clusterId };
-  const [clients, recordFindings] = await Promise.all([
-    queryHealth(endpoints, clientProbe, takenUrls),
-    diagnoseClientRecords(found, seen, clientProbe),
-  ]);
+  const lacksTls = clientFiles?.certFile === "";
+  const seen = { running: likeliest, peers, memberOf: disk?.identity?.clusterId, lacksTls };
+  const published = await diagnoseClientRecords(found, seen, clientProbe);
+  const endpoints = reached.flatMap(
+    ({ id, clientUrls }) => published.endpoints.get(id) ?? clientUrls.slice(0, 1),
+  );
+  const clients = await queryHealth(endpoints, clientProbe, takenUrls);
   const health = assessRunningCluster({
     ...clients,
     // The peers' section reports those.
@@ -247,9 +260,9 @@ export async function diagnosePeers(
     isAutoTls: config?.clientTls.autoTls === true,
   });
   const responding = clients.endpoints.filter((endpoint) => !isMute(endpoint)).map(({ url }) => url);
-  const sick = clients.members.filter(
-    ({ clientURLs }) => !clientURLs.some((url) => responding.includes(url)),
-  );
+  const responds = (id: bigint, clientUrls: readonly string[]): boolean =>
+    responding.some((url) => clientUrls.includes(url) || url === published.endpoints.get(id));
+  const sick = clients.members.filter(({ ID, clientURLs }) => !responds(ID, clientURLs));
   const assessed = assessPeers({
     // The agents' verdict covers every member, unless a member's own client URL shows that only its peer URL is at fault.
     sick:
@@ -259,9 +272,7 @@ export async function diagnosePeers(
     peers,
     strangers,
     isMajorityReachable,
-    founded: members.filter(
-      ({ clientUrls }) => isOpenToken && clientUrls.some((url) => responding.includes(url)),
-    ),
+    founded: members.filter(({ id, clientUrls }) => isOpenToken && responds(id, clientUrls)),
     identity: disk?.identity,
     isIncomplete,
     srvDomain,
@@ -299,10 +310,21 @@ export async function diagnosePeers(
       ...(records?.length && running !== undefined
         ? await assessSrvMembers(records, members, systemResolver)
         : []),
-      ...recordFindings,
+      ...published.findings,
     ],
   };
-  return endpoints.length === 0 ? [section] : [section, omitRepeated(health, [section])];
+  if (endpoints.length === 0) return [section];
+  const findings = health.findings.map((finding) => excuseMissingFiles(finding, clientFiles));
+  return [section, omitRepeated({ ...health, findings }, [section])];
+}
+
+/** A token or a domain does not tell its user that the members use TLS. Without the files, doctor knows of no fault. */
+function excuseMissingFiles(finding: Finding, files: TlsFiles | undefined): Finding {
+  const { code } = finding;
+  const isExcused =
+    (code === "endpoint_certificate" && files?.certFile === "") ||
+    ((code === "certificate_authority" || code === "certificate_name_missing") && files?.caFile === "");
+  return isExcused ? { ...finding, severity: "unchecked" } : finding;
 }
 
 /**

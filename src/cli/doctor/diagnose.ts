@@ -54,7 +54,10 @@ export async function diagnose(
     found: FoundingPeers & { readonly section: ReportSection },
   ): Promise<ReportSection[]> => {
     const { diagnosePeers } = await import("./diagnose-cluster.ts");
-    return [found.section, ...(await diagnosePeers(found, { tls, clientTls }, options))];
+    return [
+      found.section,
+      ...(await diagnosePeers(found, { tls, clientTls, clientFiles: options.tls }, options)),
+    ];
   };
   for (const [at, node] of subject.nodes.entries()) {
     const earlier = subject.nodes.slice(0, at).flatMap(({ config }) => config ?? []);
@@ -94,6 +97,7 @@ export async function diagnose(
     const found = await withPresentPeers(
       await diagnoseDns({ domain, suffix: "" }, undefined, options),
       probe,
+      new ServerProbe(tls, options.timeoutMs),
     );
     sections.push(
       ...(await follow(hasTlsFlags && !options.insecureDiscovery ? dropPlainPeers(found) : found)),

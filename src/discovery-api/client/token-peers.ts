@@ -1,9 +1,10 @@
 /** Reads from a token's status which cluster it stands for and where that runs now, for proxies, `ctl` and doctor. */
 
 import { TOKEN_STATUS } from "#discovery-api/messages/response-schemas.ts";
-import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
-import type { TokenPeers } from "#etcd-api/peers/choose-cluster.ts";
+import type { StatusObserved, TokenStatus } from "#discovery-api/messages/token-status.ts";
+import type { Cluster, TokenPeers } from "#etcd-api/peers/choose-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { isMajority } from "#lib/quorum.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
 import { matchesSchema } from "#lib/schema.ts";
 import { requestStatus, type TokenService, withRateLimitRetry } from "./http/token-service.ts";
@@ -21,6 +22,19 @@ export async function findTokenStatus(service: TokenService): Promise<TokenStatu
 
 export function parseClusterId(text: string | undefined): bigint | undefined {
   return /^[\da-f]{1,16}$/.test(text ?? "") ? BigInt(`0x${text}`) : undefined;
+}
+
+/**
+ * Whether the token has met a stranger, and this cluster lacks most of the token's voters. The ID is not enough then,
+ * because a static cluster that is founded on the same addresses has the same one.
+ */
+export function isDisowned({ members }: Cluster, observed: StatusObserved | undefined): boolean {
+  if (!observed?.members.some(({ condition }) => condition === "stranger")) return false;
+  const voters = observed.members.filter(({ id, role }) => id !== undefined && role === "member");
+  const kept = voters.filter(({ id, name }) =>
+    members.some((member) => member.id === parseClusterId(id) && member.name === name),
+  );
+  return voters.length > 0 && !isMajority(kept.length, voters.length);
 }
 
 /** Returns the members that were last seen, or else those that the token lists. */

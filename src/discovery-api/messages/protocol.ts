@@ -47,9 +47,6 @@ export const DOMAIN_HEADER = "X-Quorate-Domain";
 /** The TXT record at a token's domain has this string while the token, and so its names, has an expiry. */
 export const EXPIRING_TXT = "expires=true";
 
-/** A rejected registration counts as a problem for a week. Otherwise one wiped member would mark its token for years. */
-export const REFUSAL_OPEN_MS = 7 * 86_400_000;
-
 /** The TTL of a DNS token's records, and so the time that its owner has to wait after an edit. */
 export const DNS_TOKEN_TTL_SECONDS = 30;
 

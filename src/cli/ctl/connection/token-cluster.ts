@@ -4,8 +4,14 @@ import { explainMissingToken } from "#cli/support/explain-missing-token.ts";
 import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { createTokenService, type TokenService } from "#discovery-api/client/http/token-service.ts";
 import { readMemberValue } from "#discovery-api/client/registration/initial-cluster.ts";
-import { findTokenStatus, listTokenPeers, parseClusterId } from "#discovery-api/client/token-peers.ts";
+import {
+  findTokenStatus,
+  isDisowned,
+  listTokenPeers,
+  parseClusterId,
+} from "#discovery-api/client/token-peers.ts";
 import { readV2 } from "#discovery-api/client/v2/requests.ts";
+import type { StatusObserved } from "#discovery-api/messages/token-status.ts";
 import { checkClusterId } from "#etcd-api/client/check-cluster-id.ts";
 import type { Choice } from "#etcd-api/peers/choose-cluster.ts";
 import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
@@ -26,8 +32,8 @@ interface TokenCluster {
   readonly observedUrls: readonly string[];
   /** Where the client records lead, which may be a guess. */
   readonly recordUrls: readonly string[];
-  /** Whether `quorate token sync` can correct the token. */
-  readonly canSync: boolean;
+  /** Undefined if `quorate token sync` cannot correct the token. */
+  readonly observed: StatusObserved | undefined;
 }
 
 const isSecure = (url: string): boolean => url.startsWith("https://");
@@ -77,7 +83,10 @@ export async function openTokenCluster(
   const observed = await tryUrls(token.observedUrls);
   if (observed !== undefined) return observed;
   const { choice, hasOthers } = await askPeers(token, base, timeoutMs);
-  if (choice.type === "follow") {
+  if (choice.type === "follow" && isDisowned(choice.cluster, token.observed)) {
+    hasStranger = true;
+    problems.push("another cluster with the same ID answers at their addresses");
+  } else if (choice.type === "follow") {
     clusterId = choice.cluster.clusterId;
     const advertised = await tryUrls(choice.cluster.members.flatMap(({ clientUrls }) => clientUrls));
     if (advertised !== undefined) return advertised;
@@ -96,7 +105,7 @@ export async function openTokenCluster(
   // The members may only be restarting. The command then waits for them, and explains its failure, as usual.
   if (known !== undefined && !hasStranger) return known;
   const cluster = clusterId === undefined ? "the cluster" : `cluster ${formatId(clusterId)}`;
-  const sync = token.canSync
+  const sync = token.observed
     ? "run `quorate token sync --switch-cluster` with the cluster's endpoints, or "
     : "";
   throw new CtlError(
@@ -130,14 +139,19 @@ async function readToken(service: TokenService): Promise<TokenCluster> {
   });
   if (status === undefined) return readListing(service);
   if (status.members.length === 0) throw createNoClusterError(service, "no member has registered yet");
+  const { observed } = status;
+  if (observed?.state === "superseded")
+    throw createNoClusterError(service, "another token has founded a new cluster at its members' addresses");
   const { foundersId: clusterId, peerUrls } = await listTokenPeers(status, systemResolver);
-  const members = status.observed?.members.filter(({ condition }) => condition !== "stranger") ?? [];
+  // A failing member may accept the connection, and then let the command time out.
+  const members =
+    observed?.members.filter(({ condition }) => condition !== "stranger" && condition !== "failing") ?? [];
   return {
     clusterId,
     peerUrls,
     observedUrls: members.flatMap(({ client_urls }) => client_urls),
     recordUrls: status.state === "complete" ? (status.client_endpoints ?? []) : [],
-    canSync: status.observed !== undefined,
+    observed,
   };
 }
 
@@ -160,7 +174,7 @@ async function readListing(service: TokenService): Promise<TokenCluster> {
   // The usual client port is only a guess, which is safe if the ID can be checked.
   const guessed = peerUrls.filter((url) => url.endsWith(":2380")).map((url) => url.replace(/2380$/, "2379"));
   const recordUrls = clusterId === undefined ? [] : guessed;
-  return { clusterId, peerUrls, observedUrls: [], recordUrls, canSync: false };
+  return { clusterId, peerUrls, observedUrls: [], recordUrls, observed: undefined };
 }
 
 function createNoClusterError({ url }: TokenService, why: string): CtlError {

@@ -1,7 +1,8 @@
-/** Reports client SRV records that lead to another cluster, or to a port at which their member does not serve. Pure. */
+/** Reports client SRV records that lead to another cluster, or to a host or port at which their member does not serve. Pure. */
 
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
+import { isLoopbackHost } from "#lib/local-host.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { classifyReach, getUrlHost } from "../hosts.ts";
@@ -13,6 +14,8 @@ export interface RecordFacts {
   readonly hosts: readonly string[];
   /** Whether a TLS server listens there, but doctor lacks the files to talk to it. */
   readonly isLocked: boolean;
+  /** Whether its machine has refused the connection. */
+  readonly isRefused: boolean;
   /** Undefined unless etcd has answered. */
   readonly clusterId?: bigint | undefined;
   /** The peer URLs of that cluster, if it has listed them. */
@@ -25,10 +28,12 @@ export interface RecordedMember {
   /** The names and the addresses of its peer hosts. */
   readonly hosts: readonly string[];
   readonly isUp: boolean;
+  /** What doctor has found at its client URLs on other hosts. They are only asked if a record does not answer. */
+  readonly elsewhere: readonly RecordFacts[];
 }
 
 /** The cluster that most peers belong to. */
-interface Running {
+export interface Running {
   readonly clusterId: bigint;
   readonly members: readonly RecordedMember[];
 }
@@ -59,7 +64,78 @@ export function* assessClientRecords(
       `the client SRV records send clients of cluster ${formatId(ownId)} to another cluster: ${strays.join(", ")}`,
       `if the token's service cannot see the cluster, ${SYNC_TOKEN}, after a restore with --switch-cluster; if only the port is wrong, run \`quorate token set URL --client-port PORT\`; in a zone of your own, correct the _etcd-client records`,
     );
-  if (running?.clusterId === ownId) yield* assessPorts(records, running, overridesObserved);
+  if (running === undefined || running.clusterId !== ownId) return;
+  const dead = records.filter(({ clusterId, isLocked }) => clusterId === undefined && !isLocked);
+  const misplaced = dead.filter((record) => listServedUrls(record, running).length > 0);
+  if (misplaced.length > 0)
+    yield error(
+      "client_srv_unserved",
+      `the client SRV records lead to ${formatUrls(misplaced)}, but the members serve clients at ${[...new Set(misplaced.flatMap((record) => listServedUrls(record, running)))].join(", ")}, so clients that use the records fail`,
+      `run \`quorate token set URL --client-host advertised${overridesObserved ? " --client-port=0 --client-scheme=" : ""}\`, and ${SYNC_TOKEN} unless its service sees the cluster; in a zone of your own, correct the _etcd-client records`,
+    );
+  const local = dead.filter((record) => isServedLocally(record, running));
+  if (local.length > 0)
+    yield error(
+      "client_srv_unserved",
+      `the client SRV records lead to ${formatUrls(local)}, but the members there refuse the connection and only advertise local client URLs, so clients that use the records fail`,
+      "add each machine's address to its --listen-client-urls and --advertise-client-urls, and restart the members one at a time",
+    );
+  const others = records.filter((record) => !misplaced.includes(record) && !local.includes(record));
+  yield* assessPorts(others, running, overridesObserved);
+}
+
+/** Returns the URLs on other hosts at which the members behind a record serve. A TLS server that doctor cannot talk to counts. */
+function listServedUrls(record: RecordFacts, running: Running): readonly string[] {
+  return listMembersBehind(record, running)
+    .flatMap(({ elsewhere }) => elsewhere)
+    .filter(({ hosts }) => !hosts.some((host) => record.hosts.includes(host)))
+    .filter(
+      ({ clusterId, isLocked }) => clusterId === running.clusterId || (clusterId === undefined && isLocked),
+    )
+    .map(({ url }) => url);
+}
+
+/** Many members advertise etcd's default, localhost, and still listen on every address. So only a refusal counts. */
+function isServedLocally(record: RecordFacts, running: Running): boolean {
+  const isLocal = (url: string): boolean => classifyReach(url) !== "network";
+  return (
+    record.isRefused &&
+    !record.hosts.some(isLoopbackHost) &&
+    listMembersBehind(record, running).some(
+      ({ clientUrls }) => clientUrls.every(isLocal) && clientUrls.some((url) => hasSamePort(url, record)),
+    )
+  );
+}
+
+/** Returns no member if one of those that the record may stand for is down, because that would explain its failure. */
+function listMembersBehind(record: RecordFacts, running: Running): readonly RecordedMember[] {
+  const neighbours = listNeighbours(record, running);
+  const matching = neighbours.filter(({ clientUrls }) => clientUrls.some((url) => hasSamePort(url, record)));
+  const members = matching.length > 0 ? matching : neighbours;
+  return members.every(({ isUp }) => isUp) ? members : [];
+}
+
+/**
+ * Returns the URL at which doctor asks a member for its health. Behind NAT or a proxy, and on localhost, its own client URL
+ * only works from its own network, so its record is used if that answers.
+ * @param lacksTls Whether doctor has no files with which it could have opened a locked record.
+ */
+export function chooseEndpoint(
+  member: RecordedMember,
+  records: readonly RecordFacts[],
+  running: Running,
+  lacksTls: boolean,
+): string | undefined {
+  const [advertised] = member.clientUrls;
+  if (advertised === undefined || member.hosts.includes(getUrlHost(advertised).toLowerCase()))
+    return advertised;
+  const record = records.find((each) => {
+    const [only, other] = listMembersBehind(each, running);
+    const answers =
+      each.clusterId === undefined ? each.isLocked && lacksTls : each.clusterId === running.clusterId;
+    return answers && only === member && other === undefined;
+  });
+  return record?.url ?? advertised;
 }
 
 /**
@@ -115,7 +191,20 @@ function* assessPorts(
 }
 
 function listNeighbours({ hosts }: RecordFacts, running: Running | undefined): readonly RecordedMember[] {
-  return (running?.members ?? []).filter((member) => member.hosts.some((host) => hosts.includes(host)));
+  const isThere = (place: Pick<RecordFacts, "hosts">): boolean =>
+    place.hosts.some((host) => hosts.includes(host));
+  const members = running?.members ?? [];
+  const peers = members.filter(isThere);
+  // With `client-host=advertised`, a record leads to the host of a client URL.
+  return peers.length > 0 ? peers : members.filter(({ elsewhere }) => elsewhere.some(isThere));
+}
+
+function formatUrls(records: readonly RecordFacts[]): string {
+  return records.map(({ url }) => url).join(", ");
+}
+
+function hasSamePort(url: string, record: RecordFacts): boolean {
+  return getUrlHost(url) !== "" && parseUrl(url).port === parseUrl(record.url).port;
 }
 
 function describePort(url: string): string {

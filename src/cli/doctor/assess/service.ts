@@ -1,7 +1,7 @@
 /** Reports a discovery service that cannot store registrations, or that has rejected some. Pure. */
 
 import { excerpt } from "#discovery-api/client/http/excerpt.ts";
-import type { StatusRefusal } from "#discovery-api/messages/token-status.ts";
+import type { StatusObserved, StatusRefusal } from "#discovery-api/messages/token-status.ts";
 import type { TokenPeers } from "#etcd-api/peers/choose-cluster.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
@@ -15,6 +15,7 @@ export interface FollowedFacts {
   readonly clientRecords: readonly string[];
   /** Whether its settings decide the client port or scheme, although its cluster has been seen. */
   readonly overridesObserved: boolean;
+  readonly observed: StatusObserved | undefined;
   readonly warnings: readonly string[];
 }
 
@@ -94,10 +95,20 @@ export function* assessTokenService(
  */
 const JUDGED_BY_DOCTOR = /^an even size |^a cluster of 1 |the whole cluster is on one machine$/;
 
-/** Repeats a token's warnings. They contain their own advice. */
+/** Repeats a token's warnings, which contain their own advice, and names the members that its service finds failing. */
 export function assessTokenWarnings(followed: FollowedFacts | undefined): readonly Finding[] {
   const warnings = (followed?.warnings ?? []).filter((text) => !JUDGED_BY_DOCTOR.test(text));
-  return warnings.map((text) => warning("token_warning", `the token warns that ${text}`, ""));
+  const failing = followed?.observed?.members.filter(({ condition }) => condition === "failing") ?? [];
+  return [
+    ...warnings.map((text) => warning("token_warning", `the token warns that ${text}`, "")),
+    ...failing.map(({ name }) =>
+      warning(
+        "token_member_failing",
+        `the token's service finds that ${name} does not serve clients, and leaves it out of the client records while a majority does`,
+        "unless doctor reports a problem with that member, check that its client port accepts the service's connections",
+      ),
+    ),
+  ];
 }
 
 /** @param report `error` if the service or the member is known to need gRPC, and `warning` otherwise. */

@@ -10,9 +10,8 @@ import {
   type TokenService,
 } from "#discovery-api/client/http/token-service.ts";
 import { listTokenPeers } from "#discovery-api/client/token-peers.ts";
-import { REFUSAL_OPEN_MS } from "#discovery-api/messages/protocol.ts";
 import { TOKEN_STATUS } from "#discovery-api/messages/response-schemas.ts";
-import type { StatusRefusal, TokenStatus } from "#discovery-api/messages/token-status.ts";
+import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { matchesSchema } from "#lib/schema.ts";
@@ -57,7 +56,7 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
       lifetime: status?.lifetime.split(";")[0]?.slice(0, REASON_LENGTH_MAX),
       listing: status && toListing(status),
       isPaused: status?.paused,
-      refusals: status === undefined ? [] : listOpenRefusals(status),
+      refusals: status?.refusals.filter(({ resolved }) => !resolved) ?? [],
       // A member without `from` has not registered.
       otherSpelling: members
         .filter(({ from, id, peer_urls }) => from && id !== formatId(computeMemberId(peer_urls, spelling)))
@@ -114,22 +113,7 @@ async function toFollowedFacts(status: TokenStatus): Promise<FollowedFacts> {
       observed?.seen_at !== undefined &&
       observed.state !== "unobserved" &&
       ("client-port" in settings || "client-scheme" in settings),
+    observed,
     warnings,
   };
-}
-
-/**
- * Returns the refusals that still matter. A refusal is left out if the same name has registered since, or if the
- * cluster has completed or reported since, or if it is over a week old. Only newer services mark those as resolved.
- */
-function listOpenRefusals({ members, state, signed, refusals }: TokenStatus): readonly StatusRefusal[] {
-  const completedAt =
-    state === "complete" ? members.findLast(({ role }) => role === "member")?.registered_at : "";
-  return refusals.filter(
-    ({ time, name, resolved }) =>
-      resolved !== true &&
-      Date.now() - Date.parse(time) <= REFUSAL_OPEN_MS &&
-      time >= (signed?.reported_at ?? completedAt ?? "") &&
-      !members.some((member) => member.name === name && (member.registered_at ?? "") > time),
-  );
 }

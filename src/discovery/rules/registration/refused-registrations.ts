@@ -1,5 +1,4 @@
 /** The rules for the rejected registrations that a token keeps. Pure. */
-import { REFUSAL_OPEN_MS } from "#discovery-api/messages/protocol.ts";
 import { formatProblem, type RefusedError } from "#lib/errors.ts";
 import { truncate } from "#lib/truncate.ts";
 import {
@@ -14,6 +13,8 @@ import type { RegisterRequest } from "../requests.ts";
 import { getSignedMessages } from "../signed/stored-messages.ts";
 import { NAME_LENGTH_MAX } from "./member-value.ts";
 
+/** A rejected registration counts as a problem for a week. Otherwise one wiped member would mark its token for years. */
+const REFUSAL_OPEN_MS = 7 * 86_400_000;
 /** The number of refusals that a token keeps. Another refusal replaces the oldest. */
 const PER_TOKEN_MAX = 10;
 /** Longer reasons are cut and lose their advice, because a reason can quote the request. */

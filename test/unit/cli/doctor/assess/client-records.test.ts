@@ -11,6 +11,7 @@ const record = (url: string, more: Partial<RecordFacts> = {}): RecordFacts => ({
   url,
   hosts: [new URL(url).hostname],
   isLocked: false,
+  isRefused: false,
   peerUrls: [],
   ...more,
 });
@@ -18,6 +19,7 @@ const member = (host: string, clientUrls: readonly string[], isUp = true): Recor
   hosts: [host],
   clientUrls,
   isUp,
+  elsewhere: [],
 });
 const assess = (records: readonly RecordFacts[], ...members: readonly RecordedMember[]) => [
   ...assessClientRecords(records, OWN, { clusterId: OWN, members }),
@@ -68,4 +70,41 @@ test("a record that leads to another cluster is an error, whichever port has nam
         what: expect.stringMatching(/of cluster a .*a:2379 belongs to cluster b$/) as string,
       },
     ]);
+});
+
+const REFUSED = record("http://a:2379", { isRefused: true });
+const servingAt = (facts: RecordFacts): RecordedMember => ({
+  ...member("a", [facts.url]),
+  elsewhere: [facts],
+});
+
+test.for([
+  { when: "serves on another network", found: record("http://b:2379", { clusterId: OWN }) },
+  { when: "serves another port there", found: record("http://b:4001", { clusterId: OWN }) },
+  { when: "wants a certificate there", found: record("https://b:2379", { isLocked: true }) },
+])("a record that does not answer is an error if its member $when", ({ found }) => {
+  const [finding, ...rest] = assess([PLAIN], servingAt(found));
+  expect([finding?.code, finding?.severity, rest]).toEqual(["client_srv_unserved", "error", []]);
+  expect(finding?.fix).toContain("`quorate token set URL --client-host advertised`");
+});
+
+test("a member on localhost is only an error if its record is refused, because it may listen on every address", () => {
+  const local = member("a", ["http://localhost:2379"]);
+  expect(assess([REFUSED], local)).toMatchObject([{ code: "client_srv_unserved", severity: "error" }]);
+  expect(assess([PLAIN], local)).toEqual([]);
+  expect(assess([REFUSED], { ...local, isUp: false })).toEqual([]);
+});
+
+test.for([
+  { when: "nothing answers at the other host", members: [servingAt(record("http://b:2379"))] },
+  {
+    when: "another cluster answers there",
+    members: [servingAt(record("http://b:2379", { clusterId: 0xbn }))],
+  },
+  {
+    when: "it stands for a neighbour that is down",
+    members: [servingAt(record("http://b:4001", { clusterId: OWN })), member("a", ["http://a:2379"], false)],
+  },
+])("a refused record does not blame the host if $when", ({ members }) => {
+  expect(assess([REFUSED], ...members)).toEqual([]);
 });
