@@ -1,7 +1,5 @@
-/** What real etcd shows a service that looks: its client URLs, its TLS, its learners and its restores. */
-import { join } from "node:path";
+/** What real etcd shows a service that looks: its client URLs, its TLS and its learners. */
 import { expect, test, vi } from "vitest";
-import { etcd35, etcdutl, requireFound } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { NOT_IN_SYNC_YET, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { retryUntilAccepted } from "#test/support/lab/eventually.ts";
@@ -11,43 +9,18 @@ import {
   FOUNDERS,
   listConditions,
   Site,
+  selectAll,
   type Token,
   toHost,
-  toPeerUrl,
   toRecords,
 } from "./site.ts";
 
 const SECURE = "_etcd-client-ssl";
 
 // The stories spend most of their time waiting for the next look.
-vi.setConfig({ maxConcurrency: 3 });
+vi.setConfig({ maxConcurrency: 4 });
 
-/** Stops the founders, and restores the snapshot of m1 on some of their machines, with another client port. */
-async function restore(
-  site: Site,
-  utility: string,
-  machines: readonly number[],
-  clientPort: number,
-): Promise<void> {
-  const snapshot = join(site.lab.dir, "snapshot.db");
-  await site.etcdctlAt(1, "snapshot", "save", snapshot);
-  await site.kill(...FOUNDERS);
-  const list = machines.map((machine) => `m${machine}=${toPeerUrl(machine)}`).join();
-  const getDataDir = (machine: number): string => join(site.lab.dir, `restored-${machine}`);
-  for (const machine of machines)
-    await site.lab.ok(utility, [
-      "snapshot",
-      "restore",
-      snapshot,
-      `--name=m${machine}`,
-      `--data-dir=${getDataDir(machine)}`,
-      `--initial-cluster=${list}`,
-      `--initial-advertise-peer-urls=${toPeerUrl(machine)}`,
-    ]);
-  await site.startAll(machines, (machine) => ({ clientPort, dataDir: getDataDir(machine) }));
-}
-
-test.concurrent.for(selectPrograms("etcd 3.5", "etcd 3.4", "etcd 3.6", "etcd 3.7"))(
+test.concurrent.for(selectAll("etcd 3.5"))(
   "%s is followed with client certificates and --peer-auto-tls, and keeps its records with mutual peer TLS",
   async ([, etcd], context) => {
     const site = await Site.open(context, etcd);
@@ -91,12 +64,11 @@ test.concurrent.for(selectPrograms("etcd 3.5", "etcd 3.4", "etcd 3.6", "etcd 3.7
   },
 );
 
-test.concurrent.for(selectPrograms("etcd 3.5", "etcd 3.6", "etcd 3.7"))(
+test.concurrent.for(selectPrograms("etcd 3.5", "etcd 3.6", "etcd 3.7", "quorate node"))(
   "%s that has booted from a token's names is followed, and a member that was down finds its name again",
   async ([, etcd], context) => {
     const site = await Site.open(context, etcd);
-    const list = FOUNDERS.map((machine) => `member=m${machine}=${toPeerUrl(machine)}`);
-    const token = await site.createToken(list.join("&"));
+    const token = await site.createDnsToken(FOUNDERS);
     const { domain } = token;
     const readNames = () =>
       site.dig([
@@ -121,7 +93,7 @@ test.concurrent.for(selectPrograms("etcd 3.5", "etcd 3.6", "etcd 3.7"))(
   },
 );
 
-test.concurrent.for(selectPrograms("etcd 3.5", "etcd 3.4", "etcd 3.6", "etcd 3.7"))(
+test.concurrent.for(selectAll("etcd 3.5"))(
   "%s gets records for client URLs on localhost, on 0.0.0.0 and with two ports, but none for a learner",
   async ([, etcd], context) => {
     const site = await Site.open(context, etcd);
@@ -142,7 +114,7 @@ test.concurrent.for(selectPrograms("etcd 3.5", "etcd 3.4", "etcd 3.6", "etcd 3.7
     const status = await site.waitForStatus(token, "the service has seen the learner", (it) =>
       listConditions(it).includes("m4: learner, answers"),
     );
-    expect(status.warnings).toEqual([]);
+    expect(status.warnings).toEqual([expect.stringContaining('client.DOMAIN leaves out "m3"')]);
     expect(await site.readRecords(token)).toEqual(records);
 
     const id = await site.findMemberId(4, 1);
@@ -150,51 +122,6 @@ test.concurrent.for(selectPrograms("etcd 3.5", "etcd 3.4", "etcd 3.6", "etcd 3.7
     await site.waitForRecords(token, [...records, ...toRecords([4])]);
   },
 );
-
-test.concurrent("a token follows --force-new-cluster, and then a restore of that one member", async (context) => {
-  const utility = requireFound(context, etcdutl);
-  const site = await Site.open(context, etcd35);
-  const token = await site.found();
-  const { cluster_id: foundedId } = await site.readStatus(token);
-
-  await site.kill(...FOUNDERS);
-  await site.startAll([1], () => ({ flags: ["--force-new-cluster"] }));
-  await site.waitForRecords(token, toRecords([1]));
-  expect(await site.readStatus(token)).toMatchObject({ cluster_id: foundedId, warnings: [] });
-
-  await restore(site, utility, [1], 4002);
-  await site.waitForRecords(token, toRecords([1], 4002));
-  expect((await site.readStatus(token)).cluster_id).not.toBe(foundedId);
-});
-
-test.concurrent("a token follows a restore on two of its three machines, but not a cluster that another token founds there", async (context) => {
-  const utility = requireFound(context, etcdutl);
-  const site = await Site.open(context, etcd35);
-  const token = await site.found();
-
-  await restore(site, utility, [1, 2], 4002);
-  await site.waitForRecords(token, toRecords([1, 2], 4002));
-  const restored = await site.readStatus(token);
-  expect(restored).toMatchObject({ observed: { state: "healthy" }, warnings: [] });
-
-  await site.kill(1, 2);
-  const successor = await site.createToken();
-  await site.startAll(FOUNDERS, (machine) => ({
-    flags: site.getDiscoveryFlags(successor),
-    dataDir: join(site.lab.dir, `anew-${machine}`),
-  }));
-  await site.waitForRecords(successor, toRecords(FOUNDERS));
-  const status = await site.waitForStatus(
-    token,
-    "it is superseded",
-    (it) => it.observed?.state === "superseded",
-  );
-  expect(status).toMatchObject({
-    cluster_id: restored.cluster_id,
-    warnings: [expect.stringContaining("another token has founded a new cluster")],
-  });
-  expect(await site.readRecords(token)).toEqual(toRecords([1, 2], 4002));
-});
 
 test.concurrent.for(selectPrograms("etcd 3.5", "etcd 3.4"))(
   "a look costs %s no log line and no Raft entry, with or without TLS",

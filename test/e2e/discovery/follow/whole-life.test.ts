@@ -1,9 +1,9 @@
 /** A token's client records outlive every founder, and never lead a client to a stranger. */
 import { expect, test, vi } from "vitest";
-import { etcd35, etcd37, QUORATE } from "#test/support/lab/binaries.ts";
+import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
-import { FOUNDERS, listConditions, Site, toPeerUrl, toRecords } from "./site.ts";
+import { FOUNDERS, listConditions, Site, selectAll, toPeerUrl, toRecords } from "./site.ts";
 
 /** etcdctl picks one of the records at random, so a single write could miss a wrong one by luck. */
 const WRITES = 6;
@@ -13,13 +13,12 @@ const SAW_STRANGER = /cluster observed.*m1: stranger/;
 vi.setConfig({ maxConcurrency: 3 });
 
 test.concurrent.for([
-  ["etcd 3.5 and SQLite", etcd35, "sqlite"],
-  ["etcd 3.7 and SQLite", etcd37, "sqlite"],
-  ["etcd 3.5 and two front ends, of which the looking one dies", etcd35, "etcd"],
-] as const)(
+  ...selectAll("etcd 3.7").map(([name, etcd]) => [`${name} and SQLite`, etcd, "sqlite"] as const),
+  ["etcd 3.5 and two front ends, of which the looking one dies", etcd35, "etcd"] as const,
+])(
   "with %s, the client records outlive every founder and avoid a stranger",
   async ([, etcd, store], context) => {
-    const site = await Site.open(context, etcd, store);
+    const site = await Site.open(context, etcd, { store });
     const { service, firstFrontEnd } = site;
     const frontEnds = firstFrontEnd === undefined ? [service] : [firstFrontEnd, service];
     const token = await site.found();
@@ -70,6 +69,8 @@ test.concurrent.for([
     await waitForClients(4, 5, 6);
     expect(await site.readStatus(token)).toMatchObject({ observed: { state: "healthy" }, warnings: [] });
 
+    expect(await site.dig([`ip-10-0-1-5.${token.domain}`, "A"])).toEqual(["10.0.1.5"]);
+
     await site.kill(5);
     await waitForClients(4, 6);
     expect(listConditions(await site.readStatus(token))).toEqual([
@@ -81,12 +82,7 @@ test.concurrent.for([
     await writeBySrv("late");
 
     // No founder is left, and the only one whose address answers is the stranger.
-    const proxyArgs = [
-      "node",
-      "--proxy=on",
-      `--data-dir=${site.lab.dir}/proxy`,
-      `--discovery=${service.url}/${token.token}`,
-    ];
+    const proxyArgs = ["node", "--proxy=on", `--data-dir=${site.lab.dir}/proxy`, `--discovery=${token.url}`];
     site.lab.start("proxy", QUORATE, proxyArgs, { place: site.place });
     await eventually("the proxy serves", () => site.etcdctl("get", "late/0"));
     for (let at = 0; at < WRITES; at++) await site.etcdctl("put", `proxy/${at}`, "1");
