@@ -40,8 +40,8 @@ test.for(selectPrograms("etcd 3.7", "etcd 3.5", "etcd 3.4"))(
   "with %s, an admin switches to a stranger beside a majority, to a cluster elsewhere, and to one with the same ID",
   { timeout: 600_000 },
   async ([, found], context) => {
-    const site = await Site.open(context, found, "sqlite", {
-      QUORATE_ADMIN_KEY: writeSecretFile(`ops ${ADMIN_KEY}`),
+    const site = await Site.open(context, found, {
+      env: { QUORATE_ADMIN_KEY: writeSecretFile(`ops ${ADMIN_KEY}`) },
     });
     const token = await site.found();
     await site.kill(3);
