@@ -11,7 +11,6 @@
  */
 import type { Observation } from "../rules/follow/observation.ts";
 import type { Observed } from "../rules/follow/observe.ts";
-import { REMEMBERED_MS } from "../service/observed-tokens.ts";
 import type { Lane } from "./look-schedule.ts";
 
 export const MINUTE_MS = 60_000;
@@ -22,6 +21,8 @@ const STARTING_INTERVAL_MS = 1000;
 const SLOW_MS = 1000;
 /** A cluster that has lost its majority will probably be back within this time. */
 const EXPECTED_MS = 5 * MINUTE_MS;
+/** A start resumes the tokens in `ObservedTokens`, which must therefore remember them for as long. */
+const WATCHED_MS = 7 * 24 * HOUR_MS;
 
 export interface Pace {
   /** When the cluster last answered, or its token was completed, edited or synced. The pauses grow from there. */
@@ -59,7 +60,7 @@ export function chooseStep(
   // The members of a DNS token read its names just before they start, so one look would come too early.
   if (isStarting && recentCause === "read") return { lane: "silent", pauseMs: LIVE_INTERVAL_MS };
   const silentMs = now - heardAt;
-  if (silentMs >= REMEMBERED_MS) return undefined;
+  if (silentMs >= WATCHED_MS) return undefined;
   return {
     lane: wasSeen && silentMs < EXPECTED_MS ? "expected" : "silent",
     pauseMs: Math.min(HOUR_MS, Math.max(LIVE_INTERVAL_MS, silentMs / 10)),

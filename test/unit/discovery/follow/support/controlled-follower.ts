@@ -16,8 +16,8 @@ import { must } from "#lib/assert.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { PeerUnreachableError } from "#net/client/http-client.ts";
 import { type Group, Lan } from "#test/sim/follow/lan.ts";
-import { buildDnsQuery } from "../../dns/zone-text.ts";
-import { type HarnessOptions, openHarness } from "../../http/harness.ts";
+import { buildDnsQuery } from "#test/unit/discovery/dns/zone-text.ts";
+import { type HarnessOptions, openHarness } from "#test/unit/discovery/http/harness.ts";
 
 export const HOUR_S = 3600;
 export const DAY_S = 24 * HOUR_S;
