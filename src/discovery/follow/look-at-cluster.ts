@@ -118,8 +118,8 @@ async function askClientPorts(
   );
   const clients = new Map<string, ClientAnswer>();
   const asked = [...owners].map(async ([url, { addresses }]) => {
-    // What one cluster has answered at this URL says nothing about the next one.
-    const key = `${url} ${candidate?.clusterId ?? getFollowedId(cluster)}`;
+    // What one cluster has answered at this URL says nothing about the next one. A possible restore may have a stranger's ID.
+    const key = `${url} ${candidate?.clusterId ?? getFollowedId(cluster)} ${candidate?.kinship === "alike"}`;
     const isBack = candidate?.answers.some((it) => addresses.includes(it.url) && wasSilent(it.url));
     const last = isBack && candidate?.kinship === undefined ? undefined : held.recall(key);
     const answer: ClientAnswer =

@@ -161,6 +161,15 @@ describe("an open token", () => {
     expect(token.clients).toEqual([]);
   });
 
+  test("asks a possible restore for its Status, although a stranger with its ID wanted a user", async () => {
+    const token = await bootSeen({});
+    const stranger = Object.assign(token.lan.found([1, 2, 3], renamed), { hasUsers: true });
+    await token.pass(20);
+    token.lan.found([1, 2, 3], (n) => ({ id: stranger.members[n - 1]?.id ?? 0n }));
+    await token.pass(10);
+    expect(token.clients).toEqual([]);
+  });
+
   test("does not adopt a cluster that has a member at another address", async () => {
     const token = await bootSeen({});
     token.lan.restore([1, 2, 4]);

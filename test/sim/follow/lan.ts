@@ -112,7 +112,7 @@ export class Lan {
   }
 
   /** Returns what the service would hear from a client URL. A member listens on its machine, at the ports that it advertises. */
-  askClient(url: string): ClientAnswer {
+  askClient(url: string, wantsUser = false): ClientAnswer {
     const { hostname, port, protocol } = new URL(url);
     const address = this.hosts.get(hostname)?.[0] ?? hostname;
     const n = [...this.processes.keys()].find((each) => getNodeAddress(each) === address);
@@ -129,7 +129,7 @@ export class Lan {
         it.group === group && !it.isStopped && !it.isIsolated && voters.some((voter) => voter.id === it.id),
     );
     const leader = !isIsolated && isMajority(connected.length, voters.length) ? group.members[0] : undefined;
-    if (group.hasUsers) return { type: "health", hasLeader: leader !== undefined };
+    if (group.hasUsers || wantsUser) return { type: "health", hasLeader: leader !== undefined };
     return {
       type: "status",
       clusterId: formatId(group.clusterId),

@@ -107,7 +107,7 @@ export class WatchedToken {
       askForVersions: () => Promise.resolve(),
       askClientPort: (url: string, wantsUser: boolean) => {
         this.asked.push(wantsUser ? `${url} health` : url);
-        return Promise.resolve(this.lan.askClient(url));
+        return Promise.resolve(this.lan.askClient(url, wantsUser));
       },
       lookUp: (name: string) => Promise.resolve(this.lan.hosts.get(name)),
     };
