@@ -38,7 +38,9 @@ export class Evidence {
   #lists: List[];
   /** When it was last sure. */
   #seenAt: number | undefined;
-  /** Whether another token's cluster has answered since. */
+  /** Whether it has ever heard the token's cluster, perhaps without a leader. */
+  #hasHeardOwn = false;
+  /** Whether another token's cluster has answered since it was last sure. */
   #hasMetOtherToken = false;
   /** The IDs of the clusters whose Status has since shown no trace of a restore. */
   readonly #fresh = new Set<bigint>();
@@ -75,6 +77,7 @@ export class Evidence {
       if (process === undefined || (typeof type !== "object" && type !== "status")) continue;
       const { cluster, members } = process;
       if (cluster === own) {
+        this.#hasHeardOwn ||= this.#lists[0]?.id === own.id;
         if (!this.#lists.some((it) => it.members === members)) this.#lists.push({ id: own.id, members });
       } else {
         this.#hasMetOtherToken ||= cluster.hasOtherToken;
@@ -122,6 +125,7 @@ export class Evidence {
     const { own, time } = this.#world;
     this.#lists = [{ ...own }];
     this.#seenAt = time.now;
+    this.#hasHeardOwn = true;
     this.#hasMetOtherToken = false;
     this.#fresh.clear();
   }
@@ -165,7 +169,7 @@ export class Evidence {
     if (this.#hasMetOtherToken && !usesDomain(own)) return "restore after another token";
     if (kind === "dns") return this.isRebuild(own) ? undefined : "restore elsewhere";
     if (!lists.every((list) => list.id === own.id || hasSameMembers(own, list))) return "restore elsewhere";
-    if (this.#seenAt === undefined) return undefined;
+    if (!this.#hasHeardOwn) return undefined;
     if (voters.some((it) => this.#peekClient(it).type === "status"))
       return own.revision > own.raftIndex ? undefined : "restore without a trace";
     const isMute = voters.some((it) => this.#peekClient(it).type === "mute");

@@ -127,8 +127,11 @@ class Run {
     await time.pass(startedAt + STEP_MS - time.now);
   }
 
-  #judge(checker: string, { text, noticeMs, excuse }: Problem, now: number): void {
+  #judge(checker: string, problem: Problem, now: number): void {
     const { service, states } = this.#world;
+    const { text, noticeMs } = problem;
+    const hasRestarted = noticeMs !== undefined && service.restartedAt === now;
+    const excuse = hasRestarted ? "nobody looks" : problem.excuse;
     const last = this.#lasting.get(text);
     const { state } = service.status;
     const since = last?.since ?? now;

@@ -49,6 +49,7 @@ export class Service {
   isRunning = true;
   registry: keyof typeof FILLED = "empty";
   writes = 0;
+  restartedAt: number | undefined;
   /** The IDs of the clusters that other tokens have founded. */
   readonly foundedIds = new Set<string>();
   readonly #network: Network;
@@ -98,6 +99,7 @@ export class Service {
   restart(): void {
     const { seenAt = 0, state } = this.#cluster.observation ?? {};
     const { now } = this.#time;
+    this.restartedAt = now;
     this.#memory = undefined;
     this.#names = new NameCache((name) => this.#network.resolve(name));
     this.#network.resolved.clear();
