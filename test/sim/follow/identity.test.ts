@@ -212,6 +212,18 @@ describe("a DNS token", () => {
     expect(token.shown).toMatchObject({ clients: FOUNDERS, state: "healthy", warnings: [] });
   });
 
+  test("does not count removed members towards the majority when strangers have their addresses", async () => {
+    const token = await bootSeen({ kind: "dns", size: 5 });
+    for (const n of [4, 5]) {
+      token.lan.remove(n);
+      token.lan.found([n], renamed);
+    }
+    await token.pass(10);
+    token.lan.stop(3);
+    await token.pass(30);
+    expect(token.shown).toMatchObject({ clients: at(2379, 1, 2), state: "degraded" });
+  });
+
   test("does not take a later cluster with other names", async () => {
     const token = await bootSeen({ kind: "dns" });
     token.lan.found([1, 2, 3], renamed);

@@ -39,11 +39,14 @@ export function listClientEntries(cluster: Followed): ClientEntries | undefined 
   const voters = observation.state === "superseded" ? [] : listMembers(cluster).filter((it) => it.isVoter);
   const select = (...wanted: ObservedCondition[]): KnownMember[] =>
     voters.filter(({ condition }) => wanted.includes(condition));
+  // A DNS token may still list a member that has been removed, and whose address another cluster has taken.
+  const isMatched = observation.members.length > 0 && observation.unlistedCount === undefined;
+  const removed = select("stranger").filter(({ observed }) => isMatched && observed === undefined);
   // Without a majority, it may be the service that is cut off. And if nobody looks, nobody would notice a return.
   const isSure =
     observation.state === "seen" &&
     !isFrozen(cluster) &&
-    isMajority(select("answers").length, voters.length - select("absent").length);
+    isMajority(select("answers").length, voters.length - select("absent").length - removed.length);
   const toEntries = (members: readonly KnownMember[]): ClientEntry[] =>
     members.map((member) => toClientEntry(cluster, member));
   return {
