@@ -42,8 +42,8 @@ export class Evidence {
   #hasHeardOwn = false;
   /** Whether another token's cluster has answered since it was last sure. */
   #hasMetOtherToken = false;
-  /** The IDs of the clusters whose Status has since shown no trace of a restore. */
-  readonly #fresh = new Set<bigint>();
+  /** The clusters whose Status has since shown no trace of a restore. */
+  readonly #fresh = new Set<EtcdCluster>();
   /** When each machine's peer port or each client URL last turned the service away, and when a machine wanted a user. */
   readonly #heldAt = new Map<number | string, number>();
   readonly #wantedUserAt = new Map<number, number>();
@@ -95,8 +95,7 @@ export class Evidence {
       const isRead =
         this.#peekPeer(process.machine) !== "timeout" && this.#peekClient(process).type === "status";
       const isCompared = cluster === own || this.exposedAt.has(process);
-      if (isStored && isRead && isCompared && cluster.revision <= cluster.raftIndex)
-        this.#fresh.add(cluster.id);
+      if (isStored && isRead && isCompared && cluster.revision <= cluster.raftIndex) this.#fresh.add(cluster);
     }
     const isSure = machines.hasQuorum(own) && this.findListDoubt() === undefined;
     if (isSure) this.#trust();
@@ -173,7 +172,8 @@ export class Evidence {
     if (voters.some((it) => this.#peekClient(it).type === "status"))
       return own.revision > own.raftIndex ? undefined : "restore without a trace";
     const isMute = voters.some((it) => this.#peekClient(it).type === "mute");
-    return this.#isRecent && !isMute && !this.#fresh.has(own.id) ? undefined : "restore without a trace";
+    const wasFresh = this.#fresh.values().some(({ id }) => id === own.id);
+    return this.#isRecent && !isMute && !wasFresh ? undefined : "restore without a trace";
   }
 
   /** Says why the observer cannot know the present members of the owner's cluster, which must have a leader. */
@@ -247,7 +247,7 @@ export class Evidence {
     if (cluster.hasOtherToken || !lists.some(isAlike)) return undefined;
     if (this.#seenAt === undefined) return "first sight";
     const isShown = this.#world.machines.list(cluster).some((it) => this.#peekClient(it).type === "status");
-    return time.now - this.#seenAt <= WEEK_MS && !isShown && !this.#fresh.has(cluster.id)
+    return time.now - this.#seenAt <= WEEK_MS && !isShown && !this.#fresh.has(cluster)
       ? "rebuild without Status"
       : undefined;
   }
@@ -370,8 +370,9 @@ export class Evidence {
     return voters.map((it) => this.#peekClient(it));
   }
 
+  /** With another `client-host`, it may be another URL, which has not accepted the service yet. */
   #describeEndpoint(process: Process): string {
-    return format(this.#world.getEndpoint(process));
+    return `${format(this.#world.getEndpoint(process))} ${this.#world.settings.clientHost}`;
   }
 
   #peekPeer(machine: number): PeerReply | "unresolved" {
@@ -381,7 +382,7 @@ export class Evidence {
   }
 
   #peekClient(process: Process, isPolite = true): ClientAnswer {
-    const isHeld = this.#isWithinDay(this.#heldAt.get(this.#describeEndpoint(process)));
+    const isHeld = this.#isWithinDay(this.#heldAt.get(format(this.#world.getEndpoint(process))));
     if (isPolite && (isHeld || this.findNameDoubt(process) !== undefined)) return UNCLEAR;
     return this.#world.network.peekClient(this.#world.getEndpoint(process));
   }
