@@ -49,7 +49,7 @@ const LONG_AGO = Number.NEGATIVE_INFINITY;
 interface Watch extends Scheduled, Pace {
   readonly token: Token;
   isBusy: boolean;
-  /** Whether the token has been edited or synced since its last look began. */
+  /** Whether the token has been edited since its last look began. */
   isEdited: boolean;
   versionsAt: number;
   memory: LookMemory | undefined;
@@ -177,8 +177,9 @@ export class Follower {
     if (!this.#isLeader) return;
     const watch = this.#watches.get(token) ?? createWatch(after.token);
     const now = performance.now();
-    if (!isFollowed(before) || isEditedOrSynced(before, after)) {
-      watch.isEdited = true;
+    const cause = isFollowed(before) ? findCause(before, after) : "edit";
+    if (cause !== undefined) {
+      watch.isEdited ||= cause === "edit";
       watch.heardAt = now;
       watch.askedBy = "change";
       watch.askedAt = now;
@@ -360,12 +361,11 @@ function isFollowed(cluster: TokenCluster | undefined): cluster is Followed {
   return isFollowable(cluster) && cluster.settings.follow !== false;
 }
 
-function isEditedOrSynced(before: Followed, after: Followed): boolean {
+/** Says whether the token's owner has made this change, and how. */
+function findCause(before: Followed, after: Followed): "edit" | "sync" | undefined {
   const differs = (pick: (cluster: Followed) => unknown): boolean =>
     JSON.stringify(pick(before)) !== JSON.stringify(pick(after));
-  return (
-    differs(({ settings }) => settings) ||
-    (after.kind === "dns" && differs(({ members }) => members)) ||
-    (after.observation?.isSynced === true && differs(({ observation }) => observation))
-  );
+  if (differs(({ settings }) => settings)) return "edit";
+  if (after.kind === "dns" && differs(({ members }) => members)) return "edit";
+  return after.observation?.isSynced && differs(({ observation }) => observation) ? "sync" : undefined;
 }

@@ -6,8 +6,8 @@
  *     answers                                   10 s                         live or slow
  *     is silent, but still counts as seen       10 s                         slow
  *     was never seen, for a minute after a read 10 s                         silent
- *     is silent                                 a tenth of the silence       expected, then silent
- *     is locked, superseded or a week silent    the daily sweep, or a read
+ *     is silent or locked                       a tenth of the silence       expected, then silent
+ *     is superseded, or unseen for a week       the daily sweep, or a read
  */
 import type { Observation } from "../rules/follow/observation.ts";
 import type { Observed } from "../rules/follow/observe.ts";
@@ -56,7 +56,7 @@ export function chooseStep(
     return { lane: now - startedAt > SLOW_MS ? "slow" : "live", pauseMs: LIVE_INTERVAL_MS };
   // One look cannot show that a cluster has fallen silent.
   if (isSeenByService(observation)) return { lane: "slow", pauseMs: LIVE_INTERVAL_MS };
-  if (outcome !== "silent") return undefined;
+  if (outcome === "superseded") return undefined;
   // The members of a DNS token read its names just before they start, so one look would come too early.
   if (isStarting && recentCause === "read") return { lane: "silent", pauseMs: LIVE_INTERVAL_MS };
   const silentMs = now - heardAt;

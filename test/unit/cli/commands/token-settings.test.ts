@@ -41,13 +41,13 @@ test("the settings win over what the service sees, until they are removed as the
   const { stderr } = await runHere(["token", "set", url, "--client-port=5000", "--client-scheme=https"]);
   expect((await readStatus(url)).client_endpoints).toEqual(["https://127.0.0.1:5000"]);
   expect((await followAdvice(stderr, url)).code).toBe(0);
-  expect((await readStatus(url)).client_endpoints).toEqual(["http://127.0.0.1:4001"]);
+  expect((await readStatus(url)).client_endpoints).toEqual(["http://127.0.0.1:1001"]);
 
   expect((await runHere(["token", "set", url, "--follow=false"])).stderr).toContain(
     "the client records keep the last members",
   );
   const { observed, client_endpoints } = await readStatus(url);
-  expect([observed?.state, client_endpoints]).toEqual(["unobserved", ["http://127.0.0.1:4001"]]);
+  expect([observed?.state, client_endpoints]).toEqual(["unobserved", ["http://127.0.0.1:1001"]]);
   await followAdvice(observed?.problem, url);
   await expect.poll(async () => (await readStatus(url)).observed?.state).toBe("healthy");
 });

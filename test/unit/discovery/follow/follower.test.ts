@@ -19,9 +19,9 @@ test("with --follow, the client records and the status show what the members say
   const cluster = await startFakeCluster(3);
   const status = await waitUntilSeen(await foundCluster(service, cluster));
   const records = await resolver.resolveSrv(`_etcd-client._tcp.${status.domain}`);
-  expect(records.map(({ port }) => port).toSorted((a, b) => a - b)).toEqual([4001, 4002, 4003]);
+  expect(records.map(({ port }) => port).toSorted((a, b) => a - b)).toEqual([1001, 1002, 1003]);
   expect(status).toMatchObject({
-    client_port: 4001,
+    client_port: 1001,
     client_endpoints: [1, 2, 3].map((n) => `http://127.0.0.1:400${n}`),
     observed: {
       source: "service",
@@ -122,7 +122,7 @@ test("one of two front ends looks, and both give the same records", async () => 
       .poll(async () =>
         (await resolver.resolveSrv(`_etcd-client._tcp.${domain}`)).map(({ port }) => port).join(),
       )
-      .toBe("4001,4002,4003");
+      .toBe("1001,1002,1003");
 });
 
 test("a front end that starts on a store in etcd finds a cluster whose token nobody reads there", async () => {

@@ -1,5 +1,6 @@
 /** When the service looks. The test moves the clocks, and stands in for the network, so nothing opens a connection. */
 import { expect, test, vi } from "vitest";
+import { PeerAsker } from "#discovery/follow/peer-asker.ts";
 import { StoreError, UNREACHABLE } from "#discovery/registry/store.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { Followed } from "#discovery/rules/follow/known-members.ts";
@@ -176,6 +177,30 @@ test("a sync resets the pause", async () => {
     observation: observation && { ...observation, state: "seen", isSynced: true, seenAt: service.clock.now },
   }));
   expect(await service.countLooks(60, 10)).toBe(6);
+});
+
+test("a cluster whose peer ports were out of reach for a while is soon seen again", async () => {
+  const service = await startFollowing();
+  const { lan, countLooks } = service;
+  vi.mocked(PeerAsker.prototype).askClientPort.mockResolvedValue(lan.askClient("http://10.0.0.1:2379"));
+  await countLooks(1);
+  lan.cut.add(1);
+  await countLooks(120, 10);
+  expect(await readObservation(service)).toMatchObject({ state: "locked" });
+  lan.cut.clear();
+  await countLooks(30, 10);
+  expect(await readObservation(service)).toMatchObject({ state: "seen" });
+});
+
+test("a sync brings no new attempt at a port that has demanded a certificate", async () => {
+  const service = await startFollowing();
+  service.lan.isLocked = true;
+  expect(await service.countLooks(120, 10)).toBe(1);
+  await changeToken(service, ({ observation, ...old }) => ({
+    ...old,
+    observation: observation && { ...observation, state: "seen", isSynced: true, seenAt: service.clock.now },
+  }));
+  expect(await service.countLooks(120, 10)).toBe(0);
 });
 
 test("a service without spare time starts one look in each tick, and catches up afterwards", async () => {

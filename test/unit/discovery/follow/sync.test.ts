@@ -185,7 +185,7 @@ test("while the service sees the cluster itself, its own look wins, and the comm
   await expect.poll(async () => (await readStatus(url)).observed?.state).toBe("healthy");
   expect(await admin.sendSync(url, { views: [view("c2", [M1])], switch_to: "c2" })).toMatchObject({
     outcome: "overruled",
-    status: { client_endpoints: ["http://127.0.0.1:4001"] },
+    status: { client_endpoints: ["http://127.0.0.1:1001"] },
   });
   expect(await runHere(["token", "sync", url, ...adminFlags])).toMatchObject({
     code: 0,

@@ -43,7 +43,7 @@ const CASES: Record<string, (cluster: FakeCluster) => void> = {
     it.members = it.members.map((member) => ({ ...member, clientUrls: [] }));
   },
   "it has client URLs": (it) => {
-    it.members = it.members.map((member) => ({ ...member, clientUrls: ["http://127.0.0.1:4001"] }));
+    it.members = it.members.map((member) => ({ ...member, clientUrls: ["http://127.0.0.1:1001"] }));
   },
   "it was removed": (it) => {
     it.members = it.members.slice(1);

@@ -26,7 +26,7 @@ export interface FakeCluster {
   members: readonly Member[];
 }
 
-/** Member `n`, from 1, is named `m<n>`, and advertises the client port 4000 + n. Nothing listens there. */
+/** Member `n`, from 1, is named `m<n>`, and advertises the client port 1000 + n. The service asks there, so it is a port that no program uses. */
 export async function startFakeCluster(size: number): Promise<FakeCluster> {
   const peers: FakePeer[] = [];
   const cluster: FakeCluster = { peers, clusterId: 0n, members: [] };
@@ -42,7 +42,7 @@ export async function startFakeCluster(size: number): Promise<FakeCluster> {
     onTestFinished(() => server.close().closeAllConnections());
     const { port } = server.address() as AddressInfo;
     const peerUrls = [`http://127.0.0.1:${port}`];
-    const clientUrls = [`http://127.0.0.1:${4000 + n}`];
+    const clientUrls = [`http://127.0.0.1:${1000 + n}`];
     const peer: FakePeer = {
       member: { id: BigInt(port), name: `m${n}`, peerUrls, clientUrls, isLearner: false },
       requests: [],
