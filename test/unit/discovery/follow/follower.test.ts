@@ -22,7 +22,7 @@ test("with --follow, the client records and the status show what the members say
   expect(records.map(({ port }) => port).toSorted((a, b) => a - b)).toEqual([1001, 1002, 1003]);
   expect(status).toMatchObject({
     client_port: 1001,
-    client_endpoints: [1, 2, 3].map((n) => `http://127.0.0.1:400${n}`),
+    client_endpoints: [1, 2, 3].map((n) => `http://127.0.0.1:100${n}`),
     observed: {
       source: "service",
       members: [1, 2, 3].map((n) => ({ name: `m${n}`, condition: "answers", version: "3.5.21" })),
@@ -129,6 +129,7 @@ test("a front end that starts on a store in etcd finds a cluster whose token nob
   const store = await startStore();
   const blind = await startService(["--follow=off", ...store.flags]);
   const url = await foundCluster(blind.url, await startFakeCluster(1));
-  await startService([FOLLOW_LOOPBACK, ...store.flags]);
-  expect((await waitUntilSeen(url)).observed?.source).toBe("service");
+  const looking = await startService([FOLLOW_LOOPBACK, ...store.flags]);
+  await expect.poll(async () => (await readStatus(url)).observed?.source).toBe("service");
+  expect((await readStatus(url.replace(blind.url, looking.url))).observed?.state).toBe("healthy");
 });
