@@ -53,8 +53,10 @@ function fail(problem) {
   process.exit(1);
 }
 
-if (Number.parseInt(version.slice(1), 10) < 26) fail(`needs Node 26 or newer, and found ${version}`);
+if (Number.parseInt(version.slice(1), 10) < 26)
+  fail(`needs Node 26 or newer, and found ${version}: install a newer Node`);
 // npm would report success, and leave a link to a clone that it has deleted: https://github.com/npm/cli/issues/6984
 if (env._PACOTE_NO_PREPARE_ && env.npm_config_global === "true" && env.npm_config_install_links !== "true")
   fail("cannot be installed globally from Git: run `npm pack GIT_URL`, and install that file");
-if (!isInstalled() || needsBuild()) setUp().catch((error) => fail(`cannot set up: ${error.message}`));
+if (!isInstalled() || needsBuild())
+  setUp().catch((error) => fail(`cannot set up this clone: ${error.message}`));

@@ -142,6 +142,16 @@ test.for([
   },
 );
 
+test("a package that could not be finished is not left under its name", async (context) => {
+  requireFittingNode(context);
+  const lab = open(context);
+  const halfDone = '#!/bin/sh\nfor file; do :; done; echo half > "$file"; exit 1\n';
+  write(join(lab.dir, "bin/dpkg-deb"), halfDone, 0o755);
+  const PATH = `${join(lab.dir, "bin")}:${process.env["PATH"]}`;
+  expect(await build(lab, ["--only=deb"], { PATH })).toMatchObject({ code: 1 });
+  expect(readdirSync(join(lab.dir, "packages"))).toEqual([]);
+});
+
 test("packaging explains that it cannot run on a system with musl", async (context) => {
   const lab = open(context);
   const outcome = await build(lab, [], replaceLdd(lab, "echo 'musl libc (x86_64)' >&2; exit 1"));

@@ -70,7 +70,9 @@ describe.each([
     expect(await start(new FakeClone(), { env: { ON_NPM: "process.exit(9)" } })).toMatchObject({
       code: 1,
       stdout: "",
-      stderr: expect.stringMatching(/quorate cannot set up: fix the error above, and try again\n$/),
+      stderr: expect.stringMatching(
+        /quorate cannot set up this clone: fix the error above, and try again\n$/,
+      ),
     });
   });
 

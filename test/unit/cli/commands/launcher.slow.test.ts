@@ -83,6 +83,12 @@ test("bin/quorate prefers the installation's own Node to the system's", async ()
   expect(await run(launcher, [], withSystemNode("25.9.0"))).toMatchObject({ stdout: "own\n" });
 });
 
+test("bin/quorate in a clone only uses the system's Node", async () => {
+  write("src/main.ts", "");
+  write("node_modules/.bin/node", "#!/bin/sh\necho own\n");
+  expect(await run(launcher, [], withSystemNode("26.0.0"))).toMatchObject({ stdout: "system\n" });
+});
+
 test.each(["26.0.0", "26.10.0", "27.1.0", "100.0.0"])(
   "bin/quorate uses a system's Node %s",
   async (version) => {
