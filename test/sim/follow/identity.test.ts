@@ -1,8 +1,10 @@
 /** Which cluster a token takes for its own, when another one answers at its addresses. */
 import { describe, expect, test } from "vitest";
+import { editMemberList, requireEditable } from "#discovery/rules/dns/dns-token.ts";
 import { confirmCluster } from "#discovery/rules/follow/observe.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { must } from "#lib/assert.ts";
+import { rules } from "#test/unit/discovery/support/make.ts";
 import { ADOPTED, advertise, at, bootSeen, CONFIRM, DAY_SECONDS, FOUNDERS } from "./scenes.ts";
 import { DOMAIN, WatchedToken } from "./watched-token.ts";
 
@@ -223,6 +225,23 @@ describe("a DNS token", () => {
     await token.pass(30);
     expect(token.shown).toMatchObject({ clients: at(2379, 1, 2), state: "degraded" });
   });
+
+  test.for([
+    ["a static cluster", false, at(2379, 2)],
+    ["another token's cluster", true, []],
+  ] as const)(
+    "that is moved to the address of %s only follows it if no other token founded it",
+    async ([, isClaimed, clients]) => {
+      const token = await bootSeen({ kind: "dns", size: 1 });
+      token.lan.stop(1);
+      const other = token.lan.found([2]);
+      if (isClaimed) token.claim(other);
+      const edit = { name: "m1", peerUrl: token.lan.getPeerUrl(2) };
+      token.cluster = editMemberList(rules(), requireEditable(token.cluster), edit).cluster;
+      await token.pass(10);
+      expect(token.clients).toEqual(clients);
+    },
+  );
 
   test("does not take a later cluster with other names", async () => {
     const token = await bootSeen({ kind: "dns" });

@@ -26,12 +26,13 @@ export const MEMBERS_MAX = 128;
 /**
  * How another cluster than the token's is related to it:
  * - `own`: the token stands for it, whatever its ID.
+ * - `moved`: it has the addresses to which a DNS token was moved after it had seen a cluster.
  * - `listed`: it has a DNS token's listed names at the listed addresses.
  * - `alike`: it has the names and addresses that ours had, as after a restore, but also after a rebuild.
  * - `successor`: it only has most of our addresses.
  * - `neighbour`: it has fewer of them.
  */
-export type Kinship = "own" | "listed" | "alike" | "successor" | "neighbour";
+export type Kinship = "own" | "moved" | "listed" | "alike" | "successor" | "neighbour";
 
 /** A cluster that may be the token's. */
 export interface Candidate {
@@ -104,7 +105,7 @@ function findKinship(
     return "own";
   if (cluster.kind === "dns") {
     // Until a DNS token has seen its cluster at an address, it has nothing to compare with.
-    if (holds(({ url }) => !hasBelonged(cluster, url))) return "own";
+    if (holds(({ url }) => !hasBelonged(cluster, url))) return seenAt === undefined ? "own" : "moved";
     if (holds((answer) => hasNames(listKnownMembers(cluster, []), answer))) return "listed";
   }
   if (holds((answer) => hasNames(known, answer))) return "alike";
@@ -123,6 +124,7 @@ export function judgeCandidate(
   const { state, seenAt, freshId } = cluster.observation ?? {};
   if (kinship === undefined || kinship === "own") return "followed";
   if (kinship === "neighbour") return "rejected";
+  if (kinship === "moved" && isClaimed !== true) return "followed";
   // CI founds one cluster after another on the same machines, under the same names. That is no restore.
   if (isClaimed === true || state === "superseded") return "superseded";
   if (kinship === "successor") return "rejected";
