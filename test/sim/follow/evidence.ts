@@ -237,6 +237,9 @@ export class Evidence {
       const held = cluster.members.filter((it) => listed.has(getMemberMachine(it)));
       if (this.#seenAt === undefined && isMajority(held.length, listed.size)) return "first sight";
       if (this.isRebuild(cluster)) return "twin";
+      const known = lists[0]?.members.map(getMemberMachine) ?? [];
+      const unseen = held.filter((it) => !known.includes(getMemberMachine(it)));
+      if (!cluster.hasOtherToken && isMajority(unseen.length, listed.size)) return "first sight";
     }
     const isAlike = (list: List) => {
       const same = countSame(cluster, list);
