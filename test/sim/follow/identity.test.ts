@@ -88,6 +88,17 @@ describe.for(["open", "dns"] as const)("%s token", (kind) => {
     expect(token.shown).toMatchObject({ clients: FOUNDERS, state: "healthy" });
   });
 
+  test("does not take a health check for its own at a stranger's port, behind a peer port that it no longer asks", async () => {
+    const token = await bootSeen({ kind });
+    token.lan.isLocked = true;
+    await token.pass(30);
+    const stranger = token.lan.found([3], renamed);
+    await token.pass(10);
+    stranger.hasUsers = true;
+    await token.pass(30);
+    expect(token.clients).toEqual(at(2379, 1, 2));
+  });
+
   test("takes its own ID for a stranger if all names change at once", async () => {
     const token = await bootSeen({ kind });
     const { members } = token.lan.restore([1, 2, 3]);

@@ -139,7 +139,8 @@ function mayVouch(
   url: string,
 ): boolean {
   const hasStayed = member.addresses.some((it) => getAddressCondition(observation, it) === "answers");
-  if (hasStayed && getAddressCondition(observation, url) === "stranger") return false;
+  // A peer port that demands a certificate does not say whose it is.
+  if (getAddressCondition(observation, url) === "stranger") return !hasStayed && peers.includes("ours");
   return peers.includes("ours") || peers.includes("locked");
 }
 
