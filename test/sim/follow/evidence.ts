@@ -231,7 +231,7 @@ export class Evidence {
     const { kind, listed, time } = this.#world;
     const lists = this.#lists;
     const isLoneFounder = cluster.members.length === 1 && lists.every((list) => countVoters(list) >= 3);
-    if (!isLoneFounder && lists.some((list) => list.id === cluster.id && countSame(cluster, list) > 0))
+    if (!isLoneFounder && lists.some((list) => list.id === cluster.id && keepsName(cluster, list)))
       return "twin";
     if (kind === "dns") {
       const held = cluster.members.filter((it) => listed.has(getMemberMachine(it)));
@@ -416,6 +416,15 @@ function countSame(a: List, b: List): number {
       (it) => getMemberMachine(it) === getMemberMachine(one) && (it.name === one.name || it.name === ""),
     ),
   ).length;
+}
+
+/** Whether a member has kept its name, or none can be compared. */
+function keepsName(cluster: List, list: List): boolean {
+  const named = { ...list, members: list.members.filter(({ name }) => name !== "") };
+  const isCompared = cluster.members.some((one) =>
+    named.members.some((it) => getMemberMachine(it) === getMemberMachine(one)),
+  );
+  return countSame(cluster, isCompared ? named : list) > 0;
 }
 
 function hasSameMembers(restored: List, list: List): boolean {

@@ -111,7 +111,11 @@ class Run {
   async #step(): Promise<void> {
     const world = this.#world;
     const { time, service } = world;
-    if (world.idleMs > 0) await time.pass(world.idleMs);
+    if (world.idleMs > 0) {
+      // Nobody looks during this time.
+      this.#lasting.clear();
+      await time.pass(world.idleMs);
+    }
     world.idleMs = 0;
     const startedAt = time.now;
     const { writes, status } = service;
