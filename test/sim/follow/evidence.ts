@@ -164,7 +164,13 @@ export class Evidence {
     const voters = machines.listVoters(own).filter(({ machine }) => this.#world.isListed(machine));
     const isKnown = ({ machine }: Process) =>
       kind === "dns" || lists.every(({ members }) => members.some((it) => getMemberMachine(it) === machine));
-    if (lists.every(({ id }) => id === own.id)) return voters.some(isKnown) ? undefined : "moved unseen";
+    if (lists.every(({ id }) => id === own.id)) {
+      if (!voters.some(isKnown)) return "moved unseen";
+      const isRenamed = (list: List) => !keepsName(own, list) && own.members.every(({ name }) => name !== "");
+      return computeClusterId(listVoterIds(own)) === own.id && lists.some(isRenamed)
+        ? "restore elsewhere"
+        : undefined;
+    }
     if (this.#hasMetOtherToken && !usesDomain(own)) return "restore after another token";
     if (kind === "dns") return this.isRebuild(own) ? undefined : "restore elsewhere";
     if (!lists.every((list) => list.id === own.id || hasSameMembers(own, list))) return "restore elsewhere";
