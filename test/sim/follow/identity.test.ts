@@ -254,6 +254,14 @@ describe("a DNS token", () => {
     },
   );
 
+  test("leaves out a removed member that is cut off, and so keeps running", async () => {
+    const token = await bootSeen({ kind: "dns" });
+    token.lan.remove(2);
+    token.lan.change(2, { isStopped: false, isIsolated: true });
+    await token.pass(30);
+    expect(token.shown).toMatchObject({ clients: at(2379, 1, 3), conditions: { m2: "absent" } });
+  });
+
   test("does not take a later cluster with other names", async () => {
     const token = await bootSeen({ kind: "dns" });
     token.lan.found([1, 2, 3], renamed);

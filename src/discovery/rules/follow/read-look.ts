@@ -93,8 +93,9 @@ function readFindings(subject: Subject, look: Look): ReadonlyMap<string, Finding
     const isClosed = clients.length > 0 && clients.every((answer) => answer?.type === "refused");
     const peers = member.addresses.map((url): Finding => {
       const finding = ownId === undefined ? undefined : readPeer(subject, look, url);
+      // A member that was removed while it was cut off keeps running, and still answers with our ID.
+      if (finding !== "other" && member.observed === undefined && isFullyMatched) return "missing";
       if (finding !== undefined) return finding;
-      if (member.observed === undefined && isFullyMatched) return "missing";
       if (look.locked?.includes(url)) return "locked";
       if (look.unasked?.includes(url)) return "unclear";
       return isClosed && look.refused?.includes(url) ? "closed" : "silent";
