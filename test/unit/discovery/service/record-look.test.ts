@@ -6,17 +6,23 @@ import { formatId } from "#etcd-api/proto/member-id.ts";
 import { Lan } from "#test/sim/follow/lan.ts";
 import { type HarnessOptions, openHarness } from "../http/harness.ts";
 
-async function beginLook(options: HarnessOptions = {}) {
+async function beginLook(options: HarnessOptions = {}, nameLength = 20_000) {
   const { app, discovery, clock, createToken, put } = await openHarness({ trustsClients: true, ...options });
   const lan = new Lan();
-  const group = lan.found([1], () => ({ name: "m".repeat(20_000) }));
+  const group = lan.found([1], () => ({ name: "m".repeat(nameLength) }));
   const url = lan.getPeerUrl(1);
   const path = await createToken("?size=1");
   await put(`${path}/${formatId(group.members[0]?.id ?? 0n)}`, `m1=${url}`);
   const read = async () => (await discovery.tokens.findLive(path.slice(1) as Token)) as Followed | undefined;
   const cluster = (await read()) as Followed;
   const look = { answers: [{ url, cluster: group }], now: clock.now };
-  return { app, path, read, endLook: () => discovery.following.recordLook(cluster, look) };
+  const fill = async (): Promise<void> => {
+    let response: Response;
+    do response = await app.request("http://quorate.test/new?size=1");
+    while (response.ok);
+    expect(await response.text()).toContain("nearly full");
+  };
+  return { app, path, read, fill, endLook: () => discovery.following.recordLook(cluster, look) };
 }
 
 test("an observation is stored while there is room", async () => {
@@ -25,10 +31,17 @@ test("an observation is stored while there is room", async () => {
   expect((await read())?.observation?.state).toBe("seen");
 });
 
-test("a full registry skips an observation without an error", async () => {
-  const { app, read, endLook } = await beginLook({ storageBytesMax: 256 * 1024 });
-  while ((await app.request("http://quorate.test/new?size=1")).ok);
-  expect((await endLook()).outcome).toBe("seen");
+test("an observation uses the reserve of a full registry", async () => {
+  const { fill, read, endLook } = await beginLook({ storageBytesMax: 2 ** 20 });
+  await fill();
+  await endLook();
+  expect((await read())?.observation?.state).toBe("seen");
+});
+
+test("an observation that exceeds even the reserve is skipped, and its look says so", async () => {
+  const { fill, read, endLook } = await beginLook({ storageBytesMax: 2 ** 20 }, 120_000);
+  await fill();
+  expect(await endLook()).toMatchObject({ outcome: "seen", rejection: expect.any(Error) });
   expect(await read()).toMatchObject({ kind: "open" });
   expect((await read())?.observation).toBeUndefined();
 });
