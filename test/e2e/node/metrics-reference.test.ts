@@ -19,7 +19,7 @@ test("docs/reference/metrics.md lists exactly the metrics that are exported", as
     "--listen-http=https://127.0.0.1:0,http://:0",
   ];
   const service = await Quorate.start(lab, {
-    flags: ["--store=etcd", `--store-endpoints=${clientUrl}`, ...acme],
+    flags: ["--store=etcd", `--store-endpoints=${clientUrl}`, "--follow=127.0.0.0/8", ...acme],
   });
   const [, ofNode = "", ofService = ""] = read("docs/reference/metrics.md").split(
     /^### (?:Member|Discovery service)$/m,

@@ -268,6 +268,8 @@ const NOT_EDITS = [
   "/etcdserverpb.KV/DeleteRange",
   "/etcdserverpb.KV/Txn",
   "/etcdserverpb.KV/Compact",
+  // This only changes which cluster the next look follows, and this service does not look. See http/fleet.test.ts.
+  "POST /admin/confirm",
   // These only read, or sign in and out.
   "POST /admin/list",
   "POST /admin/sign-in",

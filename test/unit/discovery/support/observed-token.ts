@@ -167,7 +167,11 @@ export class ObservedToken {
   async #resolveMembers(domain: string): Promise<Members> {
     const { resolver } = this.#service;
     const summary = await resolver.resolveTxt(domain).catch(toNoRecords);
-    const records = await resolver.resolveSrv(`_etcd-server._tcp.${domain}`).catch(toNoRecords);
+    const resolve = (service: string) => resolver.resolveSrv(`${service}._tcp.${domain}`).catch(toNoRecords);
+    const servers = await resolve("_etcd-server");
+    const isWaiting = summary.join().includes("sealed=false");
+    if (isWaiting) assert.deepEqual(servers, [], `${domain} must have no server records yet`);
+    const records = isWaiting ? await resolve("_etcd") : servers;
     for (const { name } of records) this.#targets.add(name);
     // Ask for the former members too, whose addresses must have gone with their SRV records.
     const targets = [...this.#targets].filter((name) => name.endsWith(domain));

@@ -13,7 +13,7 @@ function lookUp(site: Site, service: Quorate, n: number): Promise<string> {
   return site.dig(service, "+short", `c1.${getOldToken(n)}.discovery.internal`, "A");
 }
 
-test.concurrent("sqlite: a conversion that is killed leaves a registry that the next start converts, and that the previous release rejects", async (context) => {
+test.concurrent("sqlite: a conversion that is killed leaves a registry that the next start converts, and that the previous release can serve", async (context) => {
   const site = await openSite(context);
   const store = site.createStore.sqlite("old");
   writeOldSqlite(store.file, COUNT);
@@ -28,7 +28,7 @@ test.concurrent("sqlite: a conversion that is killed leaves a registry that the 
     "10.0.0.1",
   ]);
   await service.program.stop();
-  await expect(site.serve("previous", store)).rejects.toThrow("it has format 22");
+  expect(await lookUp(site, await site.serve("previous", store), COUNT)).toBe("10.0.0.1");
 });
 
 test.concurrent("sqlite: a conversion says how much room it needs, and succeeds once the disk has it", async (context) => {
@@ -51,18 +51,16 @@ test.concurrent("sqlite: a conversion says how much room it needs, and succeeds 
   expect(await lookUp(site, await Quorate.start(lab, { flags, place }), COUNT / 4)).toBe("10.0.0.1");
 });
 
-test.concurrent("etcd: a front end of the previous release stops serving before a token is converted", async (context) => {
+test.concurrent("etcd: a conversion that is killed is finished by the next start, and the previous release can serve the result", async (context) => {
   const site = await openSite(context);
   const store = site.createStore.etcd("old");
-  const previous = await site.serve("previous", store);
   await store.write([oldEntry(1)]);
   const upgrade = await site.beginUpgrade(store);
-  await context.expect.poll(() => previous.curl("/readyz")).toContain("it has format 3");
+  await context.expect.poll(async () => JSON.stringify(await store.read("meta"))).toMatch(/format\W+3/);
+  await upgrade.stop("SIGKILL");
   expect(Object.entries(await store.read("tokens/"))).toEqual([oldEntry(1)]);
 
-  await upgrade.stop("SIGKILL");
   const service = await site.serve("current", store);
   expect(await lookUp(site, service, 1)).toBe("10.0.0.1");
-  expect(await site.dig(previous, `c1.${getOldToken(1)}.discovery.internal`, "A")).not.toContain("10.0.0.1");
-  await expect(site.serve("previous", store)).rejects.toThrow("it has format 3");
+  expect(await lookUp(site, await site.serve("previous", store), 1)).toBe("10.0.0.1");
 });

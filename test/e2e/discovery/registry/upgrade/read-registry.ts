@@ -14,23 +14,16 @@ const SEPARATOR = "\n-- end of response --\n";
 
 /** Each pattern undoes a change that this version makes on purpose, so that everything else can be compared. */
 const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
-  // A status says what the service has seen, and where the client records lead. The admin API does not indent it.
-  [/,\n {2}"observed": \{\n.*?\n {2}\}|,"observed":\{(?:[^{}]|\{[^{}]*\})*\}/gs, ""],
-  [/,\s*"client_endpoints": ?\[(?:\s*"[^"]*",?)*\s*\]/g, ""],
-  [/,"running":\{[^{}]*\}/g, ""],
-  [/,\s*"resolved": ?true/g, ""],
-  // The advice for an unknown token begins with the likeliest cause.
-  [/check that the token is exactly the one that the other members have; /g, ""],
-  // A waiting custom token now describes its lifetime as every other waiting token does.
-  [
-    /(?<=expire at \S+); new proxies [^"]*? restart without them(?=")/g,
-    " unless the cluster is complete by then; once it is complete, they never expire",
-  ],
-  // Printed commands quote their values, always with single quotes.
-  [/curl (?:\\?"|')(http[^\s\\"']+)(?:\\?"|')/g, "curl $1"],
-  [/--initial-cluster '([^']+)'/g, "--initial-cluster $1"],
-  // Client records that can follow their cluster have a shorter TTL.
-  [/^(_etcd(?:v3|-client[^.]*)?\._tcp\.\S+) 30 /g, "$1 300 "],
+  // An open or DNS token's status lists its cluster's problems. The admin API does not indent it.
+  [/,\s*"problems": ?\[\]/g, ""],
+  // A waiting token, which is the only kind with this TTL, has no server records.
+  [/^_etcd-server\S* 2 IN SRV .*/g, ""],
+  // `client.DOMAIN` leaves out the members of the token "dns-names" that do not fit, instead of vanishing.
+  [/^client\.\S+ 30 IN AAAA fd00::1$/g, ""],
+  [/(?:; |,\s*")client\.DOMAIN leaves out \\?"named\\?",[^"\n]*"?/g, ""],
+  [/(?<=etcd\.example\.net:2379"\s*\],\s*)"client_url(?:_problem)?": ?"[^"]*"/g, '"client_url": …'],
+  // The admin API gives the advice for a signed token's problem too.
+  [/,"advice":"check that the members run under [^"]*"/g, ""],
 ];
 
 function hideNewFeatures(text: string): string {

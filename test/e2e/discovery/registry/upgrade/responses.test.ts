@@ -52,7 +52,7 @@ test.concurrent.for(STORE_TYPES)(
       // A restore changes the indexes, so the model is what the previous release restores from the same file.
       const restore = async (version: Version) => {
         const target = site.createStore[targetType](version);
-        const flags = [...target.targetFlags, ...(version === "current" ? ["--reopen"] : [])];
+        const flags = target.targetFlags;
         await site.quorate(version, "registry", "copy", `--from=${backup}`, ...flags);
         return readHttpAndDns(site, await site.serve(version, target));
       };
@@ -69,13 +69,14 @@ test.concurrent("a backup that the new command takes before the upgrade of SQLit
   await site.quorate("current", "registry", "backup", ...store.flags, "running.db");
   await old.program.stop();
   await site.quorate("current", "registry", "backup", ...store.flags, "stopped.db");
-  const expected = hideCurrentIndex(await readHttpAndDns(site, await site.serve("previous", store)));
-
-  for (const name of ["running", "stopped"]) {
+  // Opening a backup pauses the waiting tokens, so the model is the previous release's own backup.
+  await site.quorate("previous", "registry", "backup", ...store.flags, "model.db");
+  const readBackup = async (name: string) => {
     const rolledBack = site.createStore.sqlite(name);
     copyFileSync(join(site.lab.dir, `${name}.db`), rolledBack.file);
-    const service = await site.serve("previous", rolledBack);
-    const responses = await readHttpAndDns(site, service);
-    expect(hideCurrentIndex(responses), `the backup of the ${name} service`).toEqual(expected);
-  }
+    return hideCurrentIndex(await readHttpAndDns(site, await site.serve("previous", rolledBack)));
+  };
+  const expected = await readBackup("model");
+  for (const name of ["running", "stopped"])
+    expect(await readBackup(name), `the backup of the ${name} service`).toEqual(expected);
 });
