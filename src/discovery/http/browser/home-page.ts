@@ -257,7 +257,7 @@ const CHOICE_FIELDS: readonly ChoiceField[] = [
   {
     name: "client-host",
     label: "Client host",
-    hint: "Choose advertised if the members serve clients on another network than their peers.",
+    hint: "Choose advertised if clients and peers use different networks.",
     placeholder: "Same as the peer URLs",
     choices: ["advertised"],
   },
