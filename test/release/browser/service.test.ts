@@ -65,7 +65,7 @@ test("the page follows what the service sees of the cluster, live", async (conte
   for (const peer of cluster.peers) peer.respond = undefined;
   await waitForHeadline(page, "The cluster is healthy");
   expect(await page.locator("#members .badge").allTextContents()).toEqual(["Answers", "Answers", "Answers"]);
-  expect(await page.locator("#use pre:visible").textContent()).toContain("127.0.0.1:4003");
+  expect(await page.locator("#use pre:visible").textContent()).toContain("127.0.0.1:1003");
   expect(await page.locator("#notices").textContent()).not.toContain("has not seen");
 });
 
