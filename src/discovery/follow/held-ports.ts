@@ -4,7 +4,7 @@ import type { ClientAnswer, Hold, Holds } from "../rules/follow/look.ts";
 const HOLD_MS = 24 * 3_600_000;
 
 export class HeldPorts {
-  /** What the next look gets. A port that this look does not mention is forgotten. */
+  /** The holds for the next look. A port that this look does not mention is forgotten. */
   readonly next = new Map<string, Hold>();
   readonly #last: Holds | undefined;
   readonly #tick: number;

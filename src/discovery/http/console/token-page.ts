@@ -151,7 +151,7 @@ export function renderExtendPage(
 }
 
 /**
- * Offers to confirm the cluster that answers in the place of the token's, or says what has become of that.
+ * Offers to confirm the cluster that answers at the token's addresses, or says what has become of that.
  * @param submitted The ID that the visitor has just confirmed.
  */
 export function renderOffer(

@@ -59,7 +59,9 @@ export function findCandidate(
     running.filter((answer) => !own.includes(answer)),
     (answer) => formatId(answer.cluster.clusterId),
   );
-  const [[clusterId, answers] = ["", []]] = [...others].toSorted(([, a], [, b]) => b.length - a.length);
+  const [largest] = [...others].toSorted(([, a], [, b]) => b.length - a.length);
+  if (largest === undefined) return candidate;
+  const [clusterId, answers] = largest;
   const kinship = findKinship(cluster, known, clusterId, answers);
   // CI rebuilds a DNS token's cluster, and a member of the previous one may still be running.
   return candidate !== undefined && !hasMajority(known, answers)

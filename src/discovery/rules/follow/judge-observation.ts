@@ -171,7 +171,7 @@ function explain(
   if (state === "silent" && offeredId !== undefined)
     return describe(
       "unconfirmed",
-      `another cluster (${offeredId}) answers in the place of this one`,
+      `another cluster (${offeredId}) answers at this cluster's addresses`,
       "if it is a restore, confirm it in the console or with `quorate token sync --switch-cluster`",
     );
   if (state === "silent" && !members.some(({ answers }) => answers))

@@ -66,7 +66,7 @@ export const OBSERVATION = v.object({
   alarms: v.optional(v.array(v.object({ member: v.string(), type: v.string() }))),
   /** When the token last took a cluster for a restore of its own, without its owner's word. */
   adoptedAt: v.optional(TIME),
-  /** The ID of another cluster that answers in the place of ours. The owner may confirm that it is a restore. */
+  /** The ID of another cluster that answers at our addresses. The owner may confirm that it is a restore. */
   offeredId: v.optional(v.string()),
   /** The ID of the last such cluster whose Status showed no trace of a restore. It stays while that cluster is silent. */
   freshId: v.optional(v.string()),
